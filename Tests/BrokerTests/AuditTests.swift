@@ -36,7 +36,8 @@ import Testing
     private static let beyondOneNode: [APIKey: String] = [
         .electLeaders: "ElectionHandler", .addRaftVoter: "VoterHandlers", .removeRaftVoter: "VoterHandlers",
         .createDelegationToken: "DelegationTokenHandlers", .renewDelegationToken: "DelegationTokenHandlers",
-        .expireDelegationToken: "DelegationTokenHandlers", .manageMirror: "../Mirrors/MirrorHandlers",
+        .expireDelegationToken: "DelegationTokenHandlers",
+        .manageMirror: "../Services/Mirrors/MirrorHandlers",
     ]
 
     private struct Sending: RequestVisitor {

@@ -19,7 +19,9 @@ struct FollowerConnectionTests {
             let id = try client.ask(request, version: 12).sessionID
             let found = Locked<[Int]>([])
             node.node.lanes.performAndWait { lane in
-                if lane.fetchSessions[id] != nil { found.withLock { $0.append(lane.index) } }
+                if lane.service(FetchService.self).sessions[id] != nil {
+                    found.withLock { $0.append(lane.index) }
+                }
             }
             return found.withLock { $0 }
         }

@@ -53,7 +53,7 @@ private final class FollowedBroker {
     private static let timestamp: Int64 = 1
 
     /// The partitions that the next fetch would read.
-    var activeCount: Int? { fixture.broker?.fetchSessions[session.id]?.active.count }
+    var activeCount: Int? { fixture.broker?.service(FetchService.self).sessions[session.id]?.active.count }
 
     var responseCount: Int { fixture.core.lane.counters.responses.value }
 

@@ -47,7 +47,9 @@ private final class SessionConsumer {
     func end() throws { _ = try client.fetch(BrokerClient.fetch("events", [], session: (id, -1))) }
 
     /// The partitions that the next fetch would read.
-    var active: [Int32] { collect { $0.fetchSessions[self.id]?.active.map(\.part.asked.index) ?? [] } }
+    var active: [Int32] {
+        collect { $0.service(FetchService.self).sessions[self.id]?.active.map(\.part.asked.index) ?? [] }
+    }
 
     /// How many fetches and sessions wait at partitions.
     var waitingCount: Int { collect { $0.core.replicas.leaders.map(\.waitingFetchCount) }.reduce(0, +) }

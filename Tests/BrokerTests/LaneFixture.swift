@@ -91,7 +91,7 @@ final class LaneFixture {
                     controller: ControllerAccess(group.lanes), accessPolicy: core.configuration.accessPolicy,
                     quotaMeters: QuotaMeters(windowCount: 11, windowSeconds: 1), copier: copier,
                     workers: workers)))
-        lanes.host(NodeAssembly.services)
+        lanes.host(NodeAssembly.services, beside: APITable.core)
         // `settle` syncs what it has written, without the pauses of a lane that expects more.
         logLane.holdsSyncs = false
         // File work runs at once, so that tests need not wait for another thread.

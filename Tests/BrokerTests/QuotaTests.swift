@@ -244,7 +244,7 @@ struct QuotaTests {
         let new = try fetch(other, (0, 0), [(0, 0)])
         #expect(new.throttleTimeMilliseconds > 0)
         #expect(new.sessionID == 0)
-        #expect(node.node.lanes.all[0].fetchSessions.count == 1)
+        #expect(node.node.lanes.all[0].service(FetchService.self).sessions.count == 1)
         node.advance(milliseconds: 60_000)
         let after = try fetch(client, (known.sessionID, 3))
         #expect(after.throttleTimeMilliseconds == 0)

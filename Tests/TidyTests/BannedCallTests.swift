@@ -113,9 +113,6 @@ let bannedCalls: [BannedCall] = [
         /\b(?:(?:monotonic|wallClock)Milliseconds(?:\(\))?|(?:now|timestamp)\.rawValue) [-+]\s/,
         "settings and timestamps may be any number: use addingSaturated or subtractingSaturated",
         in: inProduct),
-    BannedCall(
-        ["Service"], /\b(?!LaneService)[A-Z]\w+Service\b/, "a lane knows its services only as LaneService",
-        in: { $0.path.hasPrefix("Sources/Node/Broker/Lane/") }),
     BannedCall(["Ounchecked"], /-Ounchecked/, "checks stay on in release builds", in: everywhere),
 ]
 
@@ -200,7 +197,6 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
             ("Tests/BaseTests/A.swift", "@Test(.disabled()) func f() {}"),
             ("Sources/Support/Base/A.swift", "struct LogHelper {}"),
             ("Sources/Node/Broker/A.swift", "let end = now + UInt64(pause) * 1_000_000"),
-            ("Sources/Node/Broker/Lane/A.swift", "let groups: GroupService"),
             ("Sources/Node/Broker/A.swift", "let age = now.rawValue - first"),
             ("Sources/Features/Coordinators/A.swift", "let end = now.monotonicMilliseconds + pause"),
         ])

@@ -3,14 +3,10 @@ import Testing
 /// Types of the module `Broker` that more than three files outside their folder extend. Parts of the module
 /// that share such a type cannot be understood or tested separately.
 ///
-/// A folder is a direct subfolder of `Sources/Node/Broker`, or `Sources/Node/Broker` itself. Types that are declared
-/// inside others do not count.
+/// A folder is one of the broker's parts. Types that are declared inside others do not count.
 func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
     let declaration = /^(?:[@\w()]+ +)*(?:struct|class|enum|protocol|actor) +(\w+)/
     let extending = /^(?:[@\w()]+ +)*extension +(\w+)(?![\w.])/
-    func folder(_ file: ProjectFile) -> String {
-        file.path.split(separator: "/").dropLast().prefix(4).joined(separator: "/")
-    }
     let sources = files.filter { $0.isSwift && $0.path.hasPrefix("Sources/") }
     var homes: [Substring: [(file: ProjectFile, line: Int)]] = [:]
     for file in sources where file.target == "Broker" {
@@ -24,7 +20,8 @@ func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
     for file in sources {
         for match in file.code.filter({ $0.holds("extension") }).compactMap({ $0.prefixMatch(of: extending) })
         {
-            guard let home = homes[match.1], !home.contains(where: { folder($0.file) == folder(file) }) else {
+            guard let home = homes[match.1], !home.contains(where: { $0.file.brokerPart == file.brokerPart })
+            else {
                 continue
             }
             guests[match.1, default: []].insert(file.path)

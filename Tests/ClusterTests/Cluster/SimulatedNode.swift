@@ -68,7 +68,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             journals: Journals(
                 options: simulation.journalOptions(), makeRunner: SimulatedJobRunner.maker(queues[0])),
             coldReader: SimulatedMemoryPressure.reader(process),
-            remoteStorage: simulation.tiering?.storage(of: process, values, logger))
+            resources: simulation.tiering.map { [$0.storage(of: process, values, logger)] } ?? [])
         assembly = try NodeAssembly(
             configuration, on: platform, services: simulation.services, logger: logger)
         // The operator mends a disk that fails at the start.

@@ -44,9 +44,6 @@ public final class BrokerNode: @unchecked Sendable {
     /// Whether clients are answered: not while the node waits for its cluster, or recovers its logs.
     public var isServing: Bool { assembly.isServing }
 
-    /// The lines of the audit log that `dmq.audit.topic` has not acknowledged; nil without that setting.
-    public var droppedAuditLineCount: Int? { lanes.first.serviceIfRunning(AuditTopic.self)?.droppedLineCount }
-
     /// Opens the log directories and binds the ports, so that problems show at once. Nothing is served before
     /// `start`.
     /// - Parameters:
@@ -75,7 +72,9 @@ public final class BrokerNode: @unchecked Sendable {
         self.configuration = configuration
         self.logger = logger
         self.gaveUp = gaveUp
-        let remoteStorage = try RemoteStorage.open(configuration, logger: logger)
+        let resources: [(any Sendable)?] = try services.map { service throws(BrokerStartError) in
+            try service.openResource(configuration, logger: logger)
+        }
         do {
             group = try LaneGroup(
                 configuration.laneSettings, longestFrame: configuration.transport.maximumFrameByteCount,
@@ -94,12 +93,11 @@ public final class BrokerNode: @unchecked Sendable {
             copier: ReplicaCopier(timeSource: timeSource), resolver: NameResolver(),
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
-            }, journals: Journals(), remoteStorage: remoteStorage)
+            }, journals: Journals(), resources: resources.compactMap { $0 })
         self.workers = workers
         self.monitorPause = monitorPause
         resolver = platform.resolver
         assembly = try NodeAssembly(configuration, on: platform, services: services, logger: logger)
-        if remoteStorage?.hasPassedCheck == true { ProvenStore(configuration).record() }
         Self.checkReplicaSelector(configuration, logger)
         listeners = try Self.bindListeners(of: assembly, group, http, logger)
         cleaner = Self.makeCleaner(for: assembly, timeSource, logger)

@@ -23,16 +23,18 @@ internal import Transport
 final class NodeAssembly: @unchecked Sendable {
     // @unchecked: the variables are touched on the first lane only.
 
-    /// The services of every node, in the order in which a lane calls them.
+    /// The services of every node, in the order in which a lane calls and finds them. Nothing else
+    /// outside a folder of `Services` names its types.
     static var services: [any LaneService.Type] {
         [
+            ProduceService.self,
+            FetchService.self,
             GroupService.self,
             TransactionService.self,
-            ShareCoordinatorService.self,
-            QueueService.self,
+            ShareCoordinatorService.self, QueueService.self,
             LeaseService.self,
             NodeTLSWatch.self,
-            LoadSampler.self,
+            BalancerService.self,
             TieringService.self,
             IntegrityService.self,
             MirrorService.self,
@@ -59,8 +61,8 @@ final class NodeAssembly: @unchecked Sendable {
         let journals: Journals
         /// Nil: `workers` do the reads.
         var coldReader: ColdReader?
-        /// Nil without tiered storage.
-        var remoteStorage: RemoteStorage?
+        /// See `LaneService.openResource`.
+        var resources: [any Sendable] = []
     }
 
     let configuration: BrokerConfiguration
@@ -96,7 +98,7 @@ final class NodeAssembly: @unchecked Sendable {
         } catch {
             throw .directories(error)
         }
-        lanes = BrokerLanes(platform.lanes, remoteStorage: platform.remoteStorage)
+        lanes = BrokerLanes(platform.lanes, resources: platform.resources)
         controller = ControllerAccess(platform.lanes)
         settings = NodeSettings(
             configuration, copier: platform.copier,
@@ -107,7 +109,7 @@ final class NodeAssembly: @unchecked Sendable {
         } catch {
             throw .system(error)
         }
-        lanes.host(services)
+        lanes.host(services, beside: APITable.core)
         lanes.first.settingsChanged = { [settings] in settings.update($0, $1) }
     }
 
@@ -183,6 +185,7 @@ final class NodeAssembly: @unchecked Sendable {
         let endpoints = configuration.controllerEndpoints(hostName: Machine.hostName) { ports[$0] }
         let host = try ControllerHost(
             lanes.first.core, feed: feed, endpoints: endpoints, workers: platform.workers, logger: logger)
+        host.parts = lanes.serviceTypes.compactMap { $0.makeControllerPart(host) }
         controller.start(host)
         if !configuration.security.listeners.isEmpty { try loadStartupUsers(host) }
         return host

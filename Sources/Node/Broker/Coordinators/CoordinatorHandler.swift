@@ -86,7 +86,7 @@ enum CoordinatorHandler {
             let topic = context.core.metadata.topics[name]
         else { return refusal(key, .coordinatorNotAvailable) }
         let leader = context.core.advertisedLeader(of: topic.partitions[Int(partition.partition)])
-        guard let broker = MetadataHandler.endpoints(context).first(where: { $0.id == leader }) else {
+        guard let broker = context.reachableBrokers().first(where: { $0.id == leader }) else {
             return refusal(key, .coordinatorNotAvailable)
         }
         return FindCoordinatorResponse.Coordinator(

@@ -35,3 +35,7 @@ struct GroupClient {
             done: done)
     }
 }
+
+extension RequestContext {
+    var groups: GroupClient { GroupClient(broker: broker) }
+}

@@ -177,8 +177,10 @@ enum GroupHandlers {
                 response.groups.removeAll {
                     !context.allows(.describe, .group, $0.groupID, isNoted: false)
                 }
-            } else if QueueProblemQuestionField.isPresent(in: request.unknownTaggedFields) {
-                return QueueMetrics.addProblems(to: response, context)
+            } else if QueueProblemQuestionField.isPresent(in: request.unknownTaggedFields),
+                let queues = context.broker.hooks.queues
+            {
+                return queues.addProblems(to: response, context)
             }
             context.respond(response)
         }
@@ -190,7 +192,10 @@ enum GroupHandlers {
             guard context.allows(.delete, .group, group) else {
                 return done(question.refusal(.groupAuthorizationFailed))
             }
-            ShareOffsetHandlers.deleteAllState(of: group, context) { code in
+            guard let queues = context.broker.hooks.queues else {
+                return context.groups.ask(group, question, done: done)
+            }
+            queues.deleteState(of: group, context) { code in
                 guard code == .none else { return done(question.refusal(code)) }
                 context.groups.ask(group, question, done: done)
             }

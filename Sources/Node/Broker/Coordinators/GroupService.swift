@@ -90,3 +90,12 @@ extension SettingValues {
         return result
     }
 }
+
+/// What a group has committed for a partition, and what it has not read.
+struct GroupPosition: Sendable {
+    let group: String
+    let partition: TopicPartition
+    let committed: Offset
+    /// Nil if the leader has not said.
+    var unread: UnreadRecords?
+}

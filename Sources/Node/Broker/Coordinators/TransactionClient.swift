@@ -122,7 +122,7 @@ struct TransactionClient {
             partition: partition, transactionalID: request.transactionalID,
             producer: CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch),
             sequence: .none, transactionVersion: transactionVersion)
-        let verifier = owner.service(TransactionService.self).verifier
+        let verifier = owner.service(ProduceService.self).verifier
         verifier.confirm(append, at: leader) { confirmation in
             switch confirmation {
             case .refused(let code):
@@ -148,4 +148,8 @@ extension TransactionRequest {
         default: self
         }
     }
+}
+
+extension RequestContext {
+    var transactions: TransactionClient { TransactionClient(broker: broker) }
 }

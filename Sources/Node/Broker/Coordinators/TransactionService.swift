@@ -1,7 +1,6 @@
 internal import Base
 internal import Coordinators
 internal import KafkaProtocol
-internal import RecordFormat
 internal import Replication
 internal import Settings
 
@@ -14,8 +13,6 @@ final class TransactionService: LaneService {
 
     private let core: LaneCore
     let shards: CoordinatorShards<TransactionMachine>
-    /// For the transactional records that the partitions of this lane receive.
-    let verifier: TransactionVerifier
 
     init(_ broker: BrokerLane) {
         let core = broker.core
@@ -29,7 +26,7 @@ final class TransactionService: LaneService {
                 make: { TransactionMachine(core.settings.transactions) },
                 carryOut: { order, shard in MarkerWriter(order, shard, core, deliver).start() })
         }
-        verifier = TransactionVerifier(core) { [unowned broker] partitions, adds, done in
+        broker.service(ProduceService.self).verifier.inquire = { [unowned broker] partitions, adds, done in
             TransactionClient(broker: broker).ask(about: partitions, adds: adds, done: done)
         }
     }
@@ -40,8 +37,6 @@ final class TransactionService: LaneService {
     }
 
     func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
-
-    func holdsRecords(of partition: TopicPartition) -> Bool { verifier.isPending(partition) }
 
     func end() { shards.end() }
 }

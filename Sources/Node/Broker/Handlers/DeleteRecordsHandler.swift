@@ -95,11 +95,11 @@ enum DeleteRecordsHandler {
             if leader.log.isTiered {
                 let offset = deletion.offset == Offset(-1) ? leader.log.highWatermark : deletion.offset
                 guard offset <= leader.log.highWatermark else { return refuse(.offsetOutOfRange) }
-                guard let tiering = broker.serviceIfRunning(TieringService.self) else {
+                guard let bucket = broker.hooks.bucket else {
                     return refuse(.kafkaStorageError)
                 }
                 // The low watermark passes the offset once the controller has committed it.
-                tiering.deleteRecords(of: partition, before: offset)
+                bucket.deleteRecords(of: partition, before: offset)
                 return Deleted(
                     partition: partition,
                     answer: Answer(lowWatermark: max(offset, leader.log.earliestOffset).rawValue))

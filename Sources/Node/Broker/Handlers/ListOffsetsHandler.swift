@@ -46,8 +46,6 @@ enum ListOffsetsHandler {
     }
 
     private typealias Answer = ListOffsetsResponse.ListOffsetsPartitionResponse
-    /// The answer of a local log, and the search of the bucket that may replace it.
-    private typealias Part = (local: Answer, search: RemoteSearch?)
 
     private static func handle(_ request: ListOffsetsRequest, _ context: RequestContext) {
         var known: Set<TopicPartition> = []
@@ -69,17 +67,19 @@ enum ListOffsetsHandler {
         let allowed = context.allowed(.describe, .topic, request.topics.lazy.map(\.name))
         context.broker.gatherFromLogs(
             questions, partition: { $0.partition },
-            failed: { error -> Part in
+            failed: { error -> RemoteSearch.Part in
                 (Answer(errorCode: error.map { ErrorMapping.code($0) } ?? .notLeaderOrFollower), nil)
             }
-        ) { (broker: BrokerLane, question: Question, access: DiskAccess) throws(ReplicaError) -> Part in
+        ) {
+            (broker: BrokerLane, question: Question, access: DiskAccess) throws(ReplicaError)
+                -> RemoteSearch.Part in
             guard allowed.contains(question.partition.topic) else {
                 return (Answer(errorCode: .topicAuthorizationFailed), nil)
             }
             let answer = try offset(question, broker, access)
             return (answer, question.isTwin ? nil : remoteSearch(question, broker.core))
         } done: { parts in
-            RemoteSearch.complete(parts, timeout: request.timeoutMilliseconds, on: context.broker) {
+            context.broker.searchRemote(parts, timeout: request.timeoutMilliseconds) {
                 answers in
                 OffsetHandlers.note(answers.map(\.errorCode), "offsets not listed", context)
                 respond(to: request, answers, context)

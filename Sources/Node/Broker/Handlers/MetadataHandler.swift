@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import Mirror
@@ -254,45 +255,16 @@ enum MetadataHandler {
     private static func controllerID(_ context: RequestContext) -> Int32 {
         let own = context.core.nodeID
         guard let leader = context.core.quorum.leaderID, leader != own else { return own }
-        return endpoints(context).contains { $0.id == leader } ? leader : own
+        return context.reachableBrokers().contains { $0.id == leader } ? leader : own
     }
 
     // MARK: Where brokers are reached
-
-    /// A broker as clients of a listener see it.
-    struct ReachableBroker {
-        let id: Int32
-        let host: String
-        let port: UInt16
-        let rack: String?
-        let isFenced: Bool
-    }
-
-    /// The brokers that can be reached by the listener that the request came in at.
-    static func endpoints(_ context: RequestContext, includesFenced: Bool = false) -> [ReachableBroker] {
-        let brokers = context.core.metadata.brokers
-        return (includesFenced ? brokers.sorted : brokers.unfenced).compactMap { broker in
-            guard let endpoint = broker.endpoints.first(where: { $0.name == context.listener }) else {
-                return nil
-            }
-            var (host, port) = (endpoint.host, endpoint.port)
-            if broker.id == context.core.nodeID,
-                !context.core.configuration.isAdvertised(context.listener),
-                let local = context.connection.localAddress
-            {
-                // Without a configured address, clients are told the one that this client has used.
-                (host, port) = (local.host.description, local.port)
-            }
-            return ReachableBroker(
-                id: broker.id, host: host, port: port, rack: broker.rack, isFenced: broker.isFenced)
-        }
-    }
 
     /// The brokers in Metadata responses, see `BrokerDepartures`.
     private static func listedBrokers(_ context: RequestContext) -> [ReachableBroker] {
         let core = context.core
         let session = core.settings[BrokerSettings.sessionMilliseconds]
-        return endpoints(context, includesFenced: true).filter {
+        return context.reachableBrokers(includesFenced: true).filter {
             core.departures.lists(
                 $0.id, isFenced: $0.isFenced, nodeID: core.nodeID, sessionMilliseconds: session,
                 now: core.lane.now)
@@ -305,14 +277,38 @@ enum MetadataHandler {
     private static let brokerEndpoints: Int8 = 1
     private static let controllerEndpoints: Int8 = 2
 
+    /// Answers a DescribeCluster request with `ContactQuestionField`.
+    private static func surveyContacts(_ request: DescribeClusterRequest, _ context: RequestContext) {
+        // Not audited: commands ask by themselves after a failure.
+        guard context.allowsOnCluster(.describe, isNoted: false) else {
+            return DeniedRequest.answer(request, .describe, context)
+        }
+        let lane = context.core.lane
+        let respond: @Sendable (NodeContact?) -> Void = { contact in
+            lane.perform {
+                var response = DescribeClusterResponse(clusterID: context.core.clusterID)
+                if let contact {
+                    response.unknownTaggedFields = [NodeContactField.make(numbers: contact.numbers)]
+                }
+                context.respond(response)
+            }
+        }
+        context.broker.controller.perform { host in
+            guard let host else { return respond(nil) }
+            host.contactSurvey.probeAll(respond)
+        }
+    }
+
     private static func describeCluster(_ request: DescribeClusterRequest, _ context: RequestContext) {
         if let response = PeerPing.response(to: request, context.core) {
             // A pause for a quota would look like silence.
             return context.respond(response, pausing: 0)
         }
-        if let response = HistoryService.response(to: request, context) { return context.respond(response) }
+        if let response = context.broker.hooks.history?.response(to: request, context) {
+            return context.respond(response)
+        }
         if ContactQuestionField.isPresent(in: request.unknownTaggedFields) {
-            return ContactSurvey.answer(request, context)
+            return surveyContacts(request, context)
         }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
@@ -324,7 +320,7 @@ enum MetadataHandler {
         context.respond(
             DescribeClusterResponse(
                 clusterID: context.core.clusterID, controllerID: controllerID(context),
-                brokers: endpoints(context, includesFenced: request.includeFencedBrokers).map {
+                brokers: context.reachableBrokers(includesFenced: request.includeFencedBrokers).map {
                     DescribeClusterResponse.DescribeClusterBroker(
                         brokerID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack,
                         isFenced: $0.isFenced)

@@ -1,6 +1,5 @@
 internal import Base
 internal import ClusterRules
-internal import LogStorage
 internal import RecordFormat
 
 /// How far a group is behind in the partitions of a topic.
@@ -60,13 +59,4 @@ public struct ConsumerLags: Sendable {
         lags.removeLast(lags.count - Self.limit)
         lags.append(rest)
     }
-}
-
-/// What a group has committed for a partition, and what it has not read.
-struct GroupPosition: Sendable {
-    let group: String
-    let partition: TopicPartition
-    let committed: Offset
-    /// Nil if the leader has not said.
-    var unread: UnreadRecords?
 }

@@ -26,18 +26,6 @@ public struct LaneStatus: Sendable {
     public let counters: LaneCounters
 }
 
-extension BrokerNode {
-    /// Asks all lanes and the controller for their status, and waits for the answers, which also shows
-    /// whether they respond. Not from a lane.
-    /// - Returns: nil if the node is stopping.
-    public func status() -> NodeStatus? { lanes.status() }
-
-    /// The controller's part of `status`, without asking the other lanes.
-    public func controllerStatus() -> ControllerStatus? {
-        BlockingCall.wait { done in controller.perform { done($0?.status) } }
-    }
-}
-
 extension BrokerLanes {
     /// See `BrokerNode.status`.
     func status() -> NodeStatus? {

@@ -36,28 +36,6 @@ public struct ReplicationStatus: Sendable {
     public static let followerLimit = 10_000
 }
 
-extension BrokerNode {
-    /// Asks all lanes about their replicas, and waits for the answers. Not from a lane.
-    /// - Parameter isSorted: whether the followers are to be in the order of their partitions.
-    /// - Returns: nil if the node is stopping.
-    public func replicationStatus(isSorted: Bool = true) -> ReplicationStatus? {
-        lanes.replicationStatus(isSorted: isSorted)
-    }
-
-    /// Counts the partitions of some topics. Not from a lane.
-    /// - Returns: nil if the node is stopping.
-    public func partitionCounts(ofTopics names: [String]) -> PartitionCounts? {
-        BlockingCall.wait { done in
-            let isSent = lanes.first.perform { first in
-                var status = ReplicationStatus()
-                for name in names { first.core.countPartitions(ofTopic: name, into: &status) }
-                done(status.cluster)
-            }
-            if !isSent { done(nil) }
-        }
-    }
-}
-
 extension BrokerLanes {
     /// See `BrokerNode.replicationStatus`.
     func replicationStatus(isSorted: Bool) -> ReplicationStatus? {
@@ -93,7 +71,7 @@ extension PartitionImage {
 }
 
 extension LaneCore {
-    fileprivate func countPartitions(ofTopic name: String?, into status: inout ReplicationStatus) {
+    func countPartitions(ofTopic name: String?, into status: inout ReplicationStatus) {
         let topics =
             name.map { name in metadata.topics[name].map { [$0] } ?? [] } ?? Array(metadata.topics.all)
         let nodeID = nodeID

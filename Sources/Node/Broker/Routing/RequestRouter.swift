@@ -17,7 +17,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
     private let core: LaneCore
     private let apis: APITable
     /// Samples requests for traces; nil without a collector.
-    private let telemetry: TelemetryService?
+    private let tracer: (any RequestTracer)?
     private let listener: String
     /// The address that clients are told, if one is set; clients are watched for whether they reach it.
     private let advertised: HostAndPort?
@@ -33,7 +33,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         self.broker = broker
         core = broker.core
         apis = broker.siblings.apis
-        telemetry = broker.serviceIfRunning(TelemetryService.self)
+        tracer = broker.hooks.tracer
         self.listener = listener
         self.bootstrapWatch = bootstrapWatch
         advertised = core.configuration.advertised.first { $0.name == listener }?.address
@@ -74,7 +74,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
         if let number = (connection.context as? ConnectionState)?.shareNumber {
-            broker.service(QueueService.self).connectionClosed(number)
+            broker.hooks.queues?.connectionClosed(number)
         }
         guard let brokerID = (connection.context as? ConnectionState)?.heartbeatBrokerID else { return }
         broker.controller.perform { $0?.fencing.probe(brokerID) }
@@ -100,7 +100,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
         let context = RequestContext.make(
             broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
-            byteCount: frame.byteCount, span: telemetry?.beginSpan(for: caller))
+            byteCount: frame.byteCount, span: tracer?.beginSpan(for: caller))
         core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)
         guard api.versions.contains(parsed.header.apiVersion) else {
             if api.key == .apiVersions { return APIVersionsHandler.answerUnsupported(context) }

@@ -1,7 +1,6 @@
 internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
-internal import KafkaProtocol
 internal import NodeLinks
 internal import RaftController
 internal import Security
@@ -17,29 +16,7 @@ final class ContactSurvey {
 
     init(_ member: LocalQuorumMember) { self.member = member }
 
-    /// Answers a DescribeCluster request with `ContactQuestionField`. On the lane of its connection.
-    static func answer(_ request: DescribeClusterRequest, _ context: RequestContext) {
-        // Not audited: commands ask by themselves after a failure.
-        guard context.allowsOnCluster(.describe, isNoted: false) else {
-            return DeniedRequest.answer(request, .describe, context)
-        }
-        let lane = context.core.lane
-        let respond: @Sendable (NodeContact?) -> Void = { contact in
-            lane.perform {
-                var response = DescribeClusterResponse(clusterID: context.core.clusterID)
-                if let contact {
-                    response.unknownTaggedFields = [NodeContactField.make(numbers: contact.numbers)]
-                }
-                context.respond(response)
-            }
-        }
-        context.broker.controller.perform { host in
-            guard let host else { return respond(nil) }
-            host.contactSurvey.probeAll(respond)
-        }
-    }
-
-    private func probeAll(_ done: @escaping (NodeContact) -> Void) {
+    func probeAll(_ done: @escaping (NodeContact) -> Void) {
         waiting.append(done)
         if waiting.count > 1 { return }
         let (core, controller) = (member.core, member.controller)

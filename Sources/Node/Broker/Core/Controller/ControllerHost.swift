@@ -31,8 +31,7 @@ enum ControllerRoute {
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
 /// | `PartitionUpkeep` | moves leaders and adds replicas, while this node is the active controller |
 /// | `DelegationTokenUpkeep` | removes expired delegation tokens, while this node is the active controller |
-/// | `Balancer` | moves replicas and leaders to heal and balance, while this node is the active controller |
-/// | `LoadReporter` | reports the load of this broker's replicas to the balancer |
+/// | `ControllerPart` | does the work of a service, such as the balancer |
 /// | `DirectoryReporter` | reports in which log directories this node's replicas lie |
 /// | `KafkaControllers` | knows which controllers Kafka runs |
 final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Sendable {
@@ -50,14 +49,12 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, quorumMember)
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
-    private(set) lazy var loads = LoadReporter(core, self)
     private(set) lazy var kafka = KafkaControllers(quorumMember)
     private lazy var strays = StrayWatch(core.logs.store, workers)
-    /// Nil unless this node is the active controller, and Kafka runs no node.
-    private(set) var balancer: Balancer?
-    var balancerCounts = BalancerCounts()
+    /// Set before the start.
+    var parts: [any ControllerPart] = []
     /// Writes snapshots and makes plans, so that the lane waits for neither.
-    private let workers: BlockingWork
+    let workers: BlockingWork
     private var lastLeaderID: Int32?
     private var hasWarnedAboutDirectories = false
 
@@ -125,7 +122,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         updateQuorumState()
         checkMinimumInSync()
         tokenUpkeep.begin()
-        if controller.isActive { beginBalancing() }
+        if controller.isActive { beginParts() }
         if image.brokers.sorted.contains(where: { $0.id != core.nodeID }) { meetOthers() }
         if !quorumMember.isAlone { peerWatch.begin() }
     }
@@ -145,32 +142,27 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func beginToLead() {
         fencing.begin()
         upkeep.begin()
-        beginBalancing()
+        beginParts()
     }
 
-    /// A single node balances too: its lanes and log directories.
-    private func beginBalancing() {
-        guard balancer == nil, feed.quorum.kafkaNode == nil else { return }
-        balancer = Balancer(core, self, workers: workers)
+    /// Parts work on a single node too.
+    private func beginParts() {
+        if feed.quorum.kafkaNode == nil { for part in parts { part.beginLeading() } }
     }
+
+    private func endParts() { for part in parts { part.endLeading() } }
 
     private func endLeading() {
         fencing.end()
         demoter.end()
         upkeep.end()
         tokenUpkeep.end()
-        endBalancing()
-    }
-
-    private func endBalancing() {
-        let ended = balancer
-        balancer = nil
-        ended?.end()
+        endParts()
     }
 
     func stop() {
         membership.end()
-        loads.end()
+        for part in parts { part.stop() }
         peerWatch.end()
         endLeading()
         feed.stop()
@@ -208,7 +200,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
             hasKafka
                 ? "Kafka runs a node: dmq's own features are off" : "dmq's own features are on", [])
         controller.allowForKafka(hasKafka)
-        if hasKafka { endBalancing() } else if controller.isActive { beginBalancing() }
+        if hasKafka { endParts() } else if controller.isActive { beginParts() }
     }
 
     func leadershipChanged(leaderID: Int32?, isActive: Bool) {
@@ -223,7 +215,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         if let last = lastLeaderID, last != leaderID { abandon(last) }
         lastLeaderID = leaderID
         membership.controllerFound()
-        loads.controllerFound()
+        for part in parts { part.controllerFound() }
     }
 
     /// Requests to the previous leader are sent again to the new one, without waiting for a process that may
@@ -315,7 +307,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         // A broker that has yet to start was registered on its behalf.
         if quorumMember.isAlone, controller.image.brokers.count > 1 { meetOthers() }
         upkeep.metadataChanged(update.delta)
-        balancer?.metadataChanged(update.delta)
+        for part in parts { part.metadataChanged(update.delta) }
         metadataMoved()
     }
 

@@ -1,6 +1,6 @@
+internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
-internal import KafkaProtocol
 internal import RaftController
 
 /// The status of a broker, as the controller knows it.
@@ -46,9 +46,6 @@ public struct ControllerStatus: Sendable {
     public let partitionCount: Int
     /// The levels of the features that are on, without `kraft.version`.
     public let features: [String: Int16]
-    /// Without its moves; nil unless `isActive`.
-    let balancer: BalanceResponse?
-    let balancerCounts: BalancerCounts
 }
 
 extension ControllerHost {
@@ -71,8 +68,7 @@ extension ControllerHost {
             isCutOff: core.peerView.isCutOff, isOutOfTouch: core.peerView.isOutOfTouch,
             silentPeerCount: core.peerView.silentPeers.count,
             topicCount: image.topics.count,
-            partitionCount: image.topics.partitionCount, features: image.features,
-            balancer: balancer?.status(moveLimit: 0), balancerCounts: balancerCounts)
+            partitionCount: image.topics.partitionCount, features: image.features)
     }
 
     private func status(of broker: BrokerImage) -> BrokerStatus {

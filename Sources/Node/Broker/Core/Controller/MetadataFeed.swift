@@ -20,18 +20,6 @@ struct CurrentMetadata: Sendable {
     let fencedMilliseconds: [Int32: Int64]
 }
 
-extension BrokerLane {
-    /// Catches up in the same turn in which the lane begins, so that no request sees the older metadata.
-    /// - Parameter recovered: the metadata by which the lane's logs were recovered.
-    func begin(_ recovered: MetadataImage, thenTake current: CurrentMetadata) {
-        begin(recovered)
-        applyMetadataChange(
-            recovered == current.image
-                ? .records([], upTo: current.endOffset) : .image(current.image, upTo: current.endOffset))
-        core.departures.recall(current.fencedMilliseconds, now: core.lane.now)
-    }
-}
-
 /// Hands committed metadata from the controller to all lanes, in the order of the log. On the first lane.
 final class MetadataFeed {
     /// Passes a metadata change on to a lane; called on the first lane.

@@ -64,3 +64,8 @@ extension MetricWriter {
         }
     }
 }
+
+/// What a service has measured at one moment.
+protocol ServiceMetrics: Sendable {
+    func write(to writer: inout some MetricWriter)
+}

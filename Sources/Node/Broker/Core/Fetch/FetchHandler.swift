@@ -11,7 +11,8 @@ enum FetchHandler {
     static let served = [
         ServedAPI(.fetch, 4...18, .topic(.read).or(.cluster(.clusterAction)), .duringStart) {
             (context, frame, parsed) throws(ProtocolError) in
-            try handle(&context.broker.memory.fetchRequest, context, frame, parsed)
+            let service = context.broker.service(FetchService.self)
+            try handle(&service.request, service, context, frame, parsed)
         }
     ]
 
@@ -23,7 +24,8 @@ enum FetchHandler {
     /// - Parameter request: the lane's memory to decode into. Exclusive access to it spares each use a copy,
     ///   and is safe because the next request cannot begin before this function returns.
     private static func handle(
-        _ request: inout FlatFetchRequest, _ context: RequestContext, _ frame: BufferSlice,
+        _ request: inout FlatFetchRequest, _ service: FetchService, _ context: RequestContext,
+        _ frame: BufferSlice,
         _ parsed: RequestFrame
     ) throws(ProtocolError) {
         let limit = context.core.configuration.requestElementCount
@@ -32,7 +34,7 @@ enum FetchHandler {
         guard QuorumMemberHandlers.isOfMetadata(request) else {
             context.core.name(&request.topics, version: context.version)
             if movesConnection(request, frame, context) { return }
-            return handle(request, context)
+            return handle(request, service, context)
         }
         guard context.allowsOnCluster(.clusterAction) else {
             return context.respond(FetchResponse(errorCode: .clusterAuthorizationFailed))
@@ -71,14 +73,16 @@ enum FetchHandler {
         return only
     }
 
-    private static func handle(_ request: FlatFetchRequest, _ context: RequestContext) {
+    private static func handle(
+        _ request: FlatFetchRequest, _ service: FetchService, _ context: RequestContext
+    ) {
         guard context.broker.hasBegun else {
             return context.connection.close(because: "the node is starting")
         }
         let replica = replica(request)
         let session: FetchSession?
         do throws(SessionRefusal) {
-            session = try self.session(request, replica, context)
+            session = try self.session(request, replica, service, context)
         } catch {
             context.logRefusal("fetch session refused") { [LogField("error", error.code)] }
             return context.respond(FetchResponse(errorCode: error.code))
@@ -101,13 +105,13 @@ enum FetchHandler {
         if let replica, request.sessionEpoch == finalEpoch,
             request.partitions.contains(where: { $0.maxBytes > 0 }), isFromBroker(context)
         {
-            context.broker.endIdleFetches(of: replica.nodeID)
+            FetchService.endIdleFetches(of: replica.nodeID, from: context.broker)
         }
-        let operation = context.broker.memory.fetchOperations.popLast() ?? FetchOperation(context.broker)
+        let operation = service.operations.popLast() ?? FetchOperation(context.broker)
         operation.begin(context, options, session: session)
         if session == nil {
             let readable = options.readable(request.topics.map(\.name), context)
-            forEachPart(of: request, context.broker.memory) { operation.add($0, readable: readable) }
+            forEachPart(of: request, service) { operation.add($0, readable: readable) }
         }
         operation.start()
     }
@@ -135,9 +139,10 @@ enum FetchHandler {
 
     /// The session of the request, with its changes; nil if it wants none, or there is no room for one.
     private static func session(
-        _ request: FlatFetchRequest, _ replica: FetchingReplica?, _ context: RequestContext
+        _ request: FlatFetchRequest, _ replica: FetchingReplica?, _ service: FetchService,
+        _ context: RequestContext
     ) throws(SessionRefusal) -> FetchSession? {
-        let sessions = context.broker.fetchSessions
+        let sessions = service.sessions
         let usesTopicIDs = context.version >= RequestedTopic.firstVersionWithID
         let epoch = request.sessionEpoch
         let now = context.core.lane.now
@@ -163,7 +168,7 @@ enum FetchHandler {
             of: FetchSession.Reader(
                 nodeID: replica?.nodeID, brokerEpoch: replica?.brokerEpoch,
                 isolationLevel: request.isolationLevel))
-        forEachPart(of: request, context.broker.memory) { session.set($0) }
+        forEachPart(of: request, service) { session.set($0) }
         if epoch != initialEpoch { update(session, request, context) }
         return session
     }
@@ -191,7 +196,7 @@ enum FetchHandler {
     /// read, and waited for, a million times.
     @inline(__always)
     private static func forEachPart(
-        of request: FlatFetchRequest, _ memory: RequestMemory, _ body: (FetchPart) -> Void
+        of request: FlatFetchRequest, _ service: FetchService, _ body: (FetchPart) -> Void
     ) {
         let mayHaveTwins = mayHaveTwins(request.partitions)
         for topic in request.topics {
@@ -200,12 +205,12 @@ enum FetchHandler {
                     topic: topic.name, topicID: topic.topicID, asked: request.partitions[number])
                 if mayHaveTwins {
                     let key = FetchSession.key(part, usesTopicIDs: topic.topicID != .none)
-                    if !memory.fetchedKeys.insert(key).inserted { continue }
+                    if !service.fetchedKeys.insert(key).inserted { continue }
                 }
                 body(part)
             }
         }
-        if mayHaveTwins { memory.forgetFetchedKeys() }
+        if mayHaveTwins { service.forgetFetchedKeys() }
     }
 
     /// False if the numbers of the partitions show, without hashing, that none is named twice.

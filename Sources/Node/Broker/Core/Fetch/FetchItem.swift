@@ -170,8 +170,8 @@ final class FetchItem: @unchecked Sendable {
     }
 
     /// Returns the item to the lane's memory. Its slice must not keep a deleted segment open there.
-    func retire(_ memory: RequestMemory) {
+    func retire(_ service: FetchService) {
         values = Values()
-        memory.fetchItems.keep(self, byteCount: Self.memoryByteCount)
+        service.items.keep(self, byteCount: Self.memoryByteCount)
     }
 }

@@ -62,8 +62,11 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     /// The lane of the connection.
     private let home: BrokerLane
+    private let homeService: FetchService
     /// The lane of the partitions.
     private let owner: BrokerLane
+    /// The owner's.
+    private let coldFetches: ColdFetches
     /// The index of the owner.
     let laneIndex: Int
     /// Nil between requests. Not part of `fetch`, because both lanes read it while the owner changes that.
@@ -79,7 +82,9 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     init(home: BrokerLane, owner: BrokerLane) {
         self.home = home
+        homeService = home.service(FetchService.self)
         self.owner = owner
+        coldFetches = owner.service(FetchService.self).coldFetches
         laneIndex = owner.index
     }
 
@@ -122,7 +127,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         firstPart.add(items.count, ordering: .relaxed)
         operation = nil
         items.clearForReuse()
-        home.memory.fetchGroups[laneIndex].keep(
+        homeService.batches[laneIndex].keep(
             self, byteCount: Self.memoryByteCount + items.reservedByteCount)
     }
 
@@ -274,11 +279,11 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         _ item: FetchItem, from replica: any ReadableReplica, _ room: Room, verifies: Bool = false
     ) throws(ReplicaError) {
         let limit = max(0, min(Int(item.asked.maxBytes), room.byteCount))
-        if !owner.coldFetches.isEmpty && isKnownCold(item, room) { return postpone(item, of: replica) }
+        if !coldFetches.isEmpty && isKnownCold(item, room) { return postpone(item, of: replica) }
         do throws(ReplicaError) {
             let access = owner.core.coldReads.access
             try search(item, in: replica, limit: limit, verifies ? access.verifying : access)
-            if !owner.coldFetches.isEmpty { owner.coldFetches.forget(place(of: item)) }
+            if !coldFetches.isEmpty { coldFetches.forget(place(of: item)) }
         } catch {
             guard case .log(_, .notInMemory(let read)) = error else {
                 return try readRemote(item, from: replica, limit: limit, room, after: error)
@@ -299,8 +304,8 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     private func search(
         _ item: FetchItem, in replica: any ReadableReplica, limit: Int, _ access: DiskAccess
     ) throws(ReplicaError) {
-        owner.coldFetches.isSearching = !access.isBlocking
-        defer { owner.coldFetches.isSearching = false }
+        coldFetches.isSearching = !access.isBlocking
+        defer { coldFetches.isSearching = false }
         item.setReadResult(
             try replica.read(
                 from: item.asked.fetchOffset, maximumByteCount: limit, limit: fetch.options.isolation,
@@ -358,13 +363,13 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     }
 
     private func isKnownCold(_ item: FetchItem, _ room: Room) -> Bool {
-        owner.coldFetches.postpones(place(of: item), for: self, mayLoad: mayLoad(room))
+        coldFetches.postpones(place(of: item), for: self, mayLoad: mayLoad(room))
     }
 
     /// Starts the load that a read needs, if the fetch has room for it.
     /// - Returns: true if loads do not help, so that the lane has to wait for the disk.
     private func mustBlock(_ item: FetchItem, for read: DiskRead, _ room: Room) throws(ReplicaError) -> Bool {
-        switch owner.coldFetches.remedy(at: place(of: item), read, for: self, mayLoad: mayLoad(room)) {
+        switch coldFetches.remedy(at: place(of: item), read, for: self, mayLoad: mayLoad(room)) {
         case .postpone: return false
         case .block: return true
         case .fail(let error): throw .log(item.topicPartition, error)
@@ -402,8 +407,8 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         guard case .log(_, .offsetOutOfRange(let offset, let start, _)) = error, offset < start,
             fetch.options.replica == nil, replica.log.isTiered
         else { throw error }
-        let records = try RemoteReads.read(
-            replica, on: owner, from: offset, maximumByteCount: limit, for: self, wake: wakeFromOwner)
+        let records = try owner.readRemote(
+            replica, from: offset, maximumByteCount: limit, for: self, wake: wakeFromOwner)
         guard let records else { return postpone(item, of: replica) }
         item.setRemoteRecords(records.slice, of: replica.log)
         if fetch.options.wantsAborted {

@@ -10,7 +10,7 @@ internal import Transport
 /// A fetch request. It has the lanes that own its partitions read them, waits while they find too little, and
 /// responds once; `FetchState` lists the steps. Runs on the connection's lane. The object is reused for later
 /// fetches, see `RequestMemory`.
-final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
+final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked Sendable {
     // @unchecked: only the connection's lane changes it. Other lanes read the context during their reads.
 
     /// The values of one fetch. `begin` replaces them together, so none is left from the previous fetch.
@@ -43,6 +43,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private static let throttleTag: UInt64 = 1
 
     private let broker: BrokerLane
+    private let service: FetchService
     /// Nil between fetches. Not part of `fetch`, because other lanes read it while this one changes that.
     private var current: RequestContext?
     private var fetch = Fetch()
@@ -51,7 +52,10 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private var items: [FetchItem] = []
     private var batches: [FetchLaneBatch] = []
 
-    init(_ broker: BrokerLane) { self.broker = broker }
+    init(_ broker: BrokerLane) {
+        self.broker = broker
+        service = broker.service(FetchService.self)
+    }
 
     var context: RequestContext {
         guard let current else { invariantFailed("a fetch operation is used between two fetches") }
@@ -72,7 +76,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     /// - Parameter readable: see `FetchOptions.readable`.
     func add(_ part: FetchPart, of sessionPart: FetchSessionPart? = nil, readable: AllowedNames) {
-        let item = broker.memory.fetchItems.popLast() ?? FetchItem()
+        let item = service.items.popLast() ?? FetchItem()
         item.begin(part, of: sessionPart)
         items.append(item)
         if part.topic.isEmpty || !readable.contains(part.topic) {
@@ -87,7 +91,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         let lane = broker.placement.lane(of: item.topicPartition)
         for batch in batches where batch.laneIndex == lane { return batch.add(item) }
         let batch =
-            broker.memory.fetchGroups[lane].popLast()
+            service.batches[lane].popLast()
             ?? FetchLaneBatch(home: broker, owner: broker.siblings.all[lane])
         batch.begin(self, fetch.options, isFirstRead: fetch.state == .preparing)
         batch.add(item)
@@ -289,10 +293,10 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         let socketTimeout = Int64(broker.core.settings[BrokerSettings.replicaSocketMilliseconds])
         let milliseconds = min(fetch.options.waitMilliseconds * Self.idleFactor, socketTimeout / 3)
         setTimer(at: broker.core.lane.moment(afterMilliseconds: milliseconds), tag: Self.deadlineTag)
-        broker.idleFetches.append(self)
+        service.idleFetches.append(self)
     }
 
-    private func leaveIdleFetches() { broker.idleFetches.removeAll { $0 === self } }
+    private func leaveIdleFetches() { service.idleFetches.removeAll { $0 === self } }
 
     // MARK: The answer
 
@@ -304,7 +308,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             broker.core.metrics.noteWait(stage, from: fetch.loadStart ?? start, to: broker.core.lane.now)
         }
         if fetch.yield.byteCount > fetch.options.maximumByteCount { trim() }
-        broker.fetchResponder.respond(
+        service.responder.respond(
             with: items, to: context, fetch.options, fetch.session, isCurrent: isCurrent)
         retire()
     }
@@ -321,12 +325,11 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     /// Returns all objects to the lane's memory for later fetches.
     private func retire() {
-        let memory = broker.memory
         while let batch = batches.popLast() { batch.retire() }
-        while let item = items.popLast() { item.retire(memory) }
+        while let item = items.popLast() { item.retire(service) }
         fetch.session = nil
         current.take()?.retire()
-        memory.fetchOperations.keep(self, byteCount: Self.memoryByteCount + items.reservedByteCount)
+        service.operations.keep(self, byteCount: Self.memoryByteCount + items.reservedByteCount)
     }
 
     /// Drops records beyond the size limit of the response. Each lane applies the whole limit, so together

@@ -67,7 +67,9 @@ final class FetchResponder {
         to context: RequestContext, _ options: FetchOptions, _ session: FetchSession?,
         pausing milliseconds: Int64
     ) {
-        if let session, !options.isIncremental { context.broker.fetchSessions.remove(session.id) }
+        if let session, !options.isIncremental {
+            context.broker.service(FetchService.self).sessions.remove(session.id)
+        }
         let id = options.isIncremental ? session?.id ?? 0 : 0
         context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
     }

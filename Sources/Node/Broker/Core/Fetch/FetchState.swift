@@ -94,7 +94,7 @@ enum FetchState: CaseIterable {
         }
     }
 
-    /// Whether the fetch is in `BrokerLane.idleFetches`.
+    /// Whether the fetch is in `FetchService.idleFetches`.
     var isIdle: Bool { self == .idle || self == .idleWoken }
 }
 

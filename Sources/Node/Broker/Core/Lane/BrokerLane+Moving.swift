@@ -127,7 +127,7 @@ extension BrokerLane {
         for timer in timers { core.lane.cancel(timer) }
         core.replicas.attach(replica, now: core.monotonicTime)
         siblings.transfers.noteEnded()
-        applyMetadata(to: partition)
+        roles.applyMetadata(to: partition)
         core.logger.log(
             .info, "partition moved to another lane",
             [LogField("partition", partition), LogField("from", source), LogField("to", index)])

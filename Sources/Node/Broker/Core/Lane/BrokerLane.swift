@@ -1,6 +1,5 @@
 internal import Base
 internal import ClusterMetadata
-internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import RaftController
@@ -11,7 +10,7 @@ internal import Settings
 internal import SystemIO
 internal import Transport
 
-/// One lane of a node: the parts of the data path and the services, kept up to date with the cluster's
+/// One lane of a node: its replicas and services, kept up to date with the cluster's
 /// metadata.
 ///
 /// Everything is touched by the lane's thread only. Lanes ask each other through `ask`, `gather` and
@@ -39,37 +38,28 @@ final class BrokerLane: @unchecked Sendable {
     let workers: BlockingWork
     let memory: RequestMemory
     let encoder: ResponseEncoder
-    let fetchResponder = FetchResponder()
-    let fetchSessions: FetchSessions
-    let coldFetches: ColdFetches
     let quotas: LaneQuotas
     /// Bounds the log lines about refused requests.
     let refusals: BoundedLog
     /// The same for requests of other nodes, which would displace those of clients after each failover.
     let nodeRefusals: BoundedLog
+    private(set) lazy var roles = ReplicaRoles(self)
     let mover: ReplicaMover
     let producerIDs: ProducerIDs
     let handover: Handover
     /// Does not change once the lanes run, so any thread may read it.
     private(set) var services: [any LaneService] = []
+    var hooks = ServiceHooks()
     /// Called when the settings or quotas in the metadata have changed.
     var settingsChanged: (SettingValues, ClientQuotasImage) -> Void = { _, _ in }
     private let messenger: ReplicaMessenger
-    private let logEnds: LogEndReporter
-    private let flusher: LogFlusher
     let pacer: SyncPacer
     /// Its timers keep it alive.
     weak var maintenance: LaneMaintenance?
     /// The lane has its logs and follows the metadata.
     private(set) var hasBegun = false
     /// Fetches to read again once the turn has written its appends.
-    private var wokenFetches = Backlog<FetchOperation>()
-    /// Fetches of followers that wait although time is up.
-    var idleFetches: [FetchOperation] = []
-    /// The demotions that the replicas know of, by node ID.
-    private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
-    /// The working log directories that they know of, by node ID.
-    private var directories: [Int32: [DirectoryID]] = [:]
+    private var wokenFetches = Backlog<any WokenFetch>()
 
     /// What a node has once and its lanes share.
     struct Shared {
@@ -92,27 +82,21 @@ final class BrokerLane: @unchecked Sendable {
         isAuthorizing = shared.accessPolicy != nil
         audit = AuditLog(core.logger)
         workers = shared.workers
-        memory = RequestMemory(laneCount: placement.laneCount)
+        memory = RequestMemory()
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
         nodeRefusals = BoundedLog(core.logger)
-        flusher = LogFlusher(core.lane, core.logs)
         pacer = SyncPacer(
             core.lane, logLane, delayMilliseconds: core.settings[BrokerSettings.syncDelayMilliseconds])
-        fetchSessions = FetchSessions(
-            slotCount: core.configuration.fetchSessionSlots / core.configuration.laneCount,
-            seed: SystemRandom.seed())
-        coldFetches = ColdFetches(core)
         quotas = LaneQuotas(meters: shared.quotaMeters, timeSource: core.lane.timeSource)
         mover = ReplicaMover(core, copier: shared.copier)
         producerIDs = ProducerIDs(core, controller)
         messenger = ReplicaMessenger(core, controller)
-        logEnds = LogEndReporter(core, controller)
         handover = Handover(core)
         core.logs.fileWorker.submit = { [unowned self] directory, work, then in
             awaitDisk(.logFiles(of: directory.path), work) { _ in then() }
         }
-        mover.moved = { [unowned self] in reportDirectory(of: $0) }
+        mover.moved = { [unowned self] in roles.reportDirectory(of: $0) }
         mover.isLeavingLane = { [unowned self] in outgoing[$0]?.isCommitted == true }
         // Clients may ask any lane for leaders.
         messenger.leaderLost = { [unowned siblings] id in
@@ -174,17 +158,18 @@ final class BrokerLane: @unchecked Sendable {
     func endReplicas() {
         core.replicas.close()
         incoming = IncomingPartitions()
-        fetchSessions.removeAll()
         core.coldReads.end()
-        coldFetches.removeAll()
+        for service in services { service.close() }
         wokenFetches.removeAll()
         memory.close()
     }
 
     // MARK: Services
 
-    /// Creates this lane's instances. Before the lane runs.
-    func host(_ types: [any LaneService.Type]) { services = types.compactMap { $0.init(self) } }
+    /// Creates this lane's instances, each of which can find the earlier ones. Before the lane runs.
+    func host(_ types: [any LaneService.Type]) {
+        for type in types { if let service = type.init(self) { services.append(service) } }
+    }
 
     /// This lane's instance of a service; nil if it has none.
     func serviceIfRunning<Service: LaneService>(_ wanted: Service.Type) -> Service? {
@@ -208,9 +193,19 @@ final class BrokerLane: @unchecked Sendable {
         updateSettings()
         updateBrokers()
         for service in services { service.begin() }
-        for topic in image.topics.all { applyAll(topic) }
-        followDemotions()
+        roles.applyAll()
+        roles.followDemotions()
         hasBegun = true
+    }
+
+    /// Catches up in the same turn in which the lane begins, so that no request sees the older metadata.
+    /// - Parameter recovered: the metadata by which the lane's logs were recovered.
+    func begin(_ recovered: MetadataImage, thenTake current: CurrentMetadata) {
+        begin(recovered)
+        applyMetadataChange(
+            recovered == current.image
+                ? .records([], upTo: current.endOffset) : .image(current.image, upTo: current.endOffset))
+        core.departures.recall(current.fencedMilliseconds, now: core.lane.now)
     }
 
     func applyMetadataChange(_ change: MetadataChange) {
@@ -234,7 +229,9 @@ final class BrokerLane: @unchecked Sendable {
             core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
             core.peers.abandon(id, [.shareState, .queueFigures, .repairs], "it does not answer")
         }
-        if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions { applyLed() }
+        if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions {
+            roles.applyLed()
+        }
     }
 
     private func updateSettings() {
@@ -255,32 +252,15 @@ final class BrokerLane: @unchecked Sendable {
         if resources.contains(.allBrokers) || resources.contains(.broker(core.nodeID)) {
             updateSettings()
             for service in services { service.settingsChanged() }
-            for topic in metadata.topics.all { applyAll(topic) }
+            roles.applyAll()
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }
         if !delta.changedBrokers.isEmpty { updateBrokers() }
-        if delta.changesAccessControl { fetchSessions.forgetReaders() }
-        for (id, deleted) in delta.deletedTopics {
-            remove(deleted.name, deleted.partitionCount)
-            core.metrics.forget(id)
-        }
-        for (id, change) in delta.topics {
-            guard let topic = metadata.topics[id] else { continue }
-            var settings: ReplicaSettings?
-            for number in change.partitions { apply(topic, number, &settings) }
-        }
-        for id in delta.remoteLogs {
-            guard let topic = metadata.topics[id.topicID] else { continue }
-            var settings: ReplicaSettings?
-            apply(topic, id.partition, &settings)
-        }
-        for resource in resources where resource.type == .topic {
-            if let topic = metadata.topics[resource.name] { applyAll(topic) }
-        }
+        roles.follow(delta)
         if !delta.changedBrokers.isEmpty {
             core.lostBrokers.brokersChanged(metadata.brokers)
-            followDemotions()
+            roles.followDemotions()
         }
         for service in services { service.metadataChanged(delta) }
     }
@@ -297,99 +277,6 @@ final class BrokerLane: @unchecked Sendable {
         return placement.lane(of: partition) == index && !incoming.contains(partition)
     }
 
-    /// Has a replica that comes from another lane follow this lane's metadata.
-    func applyMetadata(to partition: TopicPartition) {
-        guard core.knows(partition), let topic = core.metadata.topics[partition.topic] else {
-            return applyRoleChange(core.replicas.remove(partition))
-        }
-        var settings: ReplicaSettings?
-        apply(topic, partition.partition, &settings)
-    }
-
-    private func remove(_ topic: String, _ partitionCount: Int) {
-        for number in 0..<Int32(clamping: partitionCount) {
-            let partition = TopicPartition(topic: topic, partition: number)
-            if owns(partition) { applyRoleChange(core.replicas.remove(partition)) }
-        }
-    }
-
-    private func applyAll(_ topic: TopicImage) {
-        var settings: ReplicaSettings?
-        for number in topic.partitions.indices { apply(topic, Int32(number), &settings) }
-    }
-
-    /// Updates the partitions that this broker leads, although their own metadata are the same.
-    private func applyLed() {
-        for topic in core.metadata.topics.all {
-            var settings: ReplicaSettings?
-            for number in topic.partitions.indices where topic.partitions[number].leader == core.nodeID {
-                apply(topic, Int32(number), &settings)
-            }
-        }
-    }
-
-    private func followDemotions() {
-        let demoted = core.metadata.brokers.sorted.filter { !$0.standing.entries.isEmpty }
-        let current = Dictionary(uniqueKeysWithValues: demoted.map { ($0.id, $0.standing.entries) })
-        let working = Dictionary(
-            uniqueKeysWithValues: core.metadata.brokers.sorted.map { ($0.id, $0.directories) })
-        defer { (demotions, directories) = (current, working) }
-        if current == demotions, working == directories || !hasBegun { return }
-        applyLed()
-    }
-
-    /// Has the replica of a partition, if this broker has or had one, follow the metadata.
-    /// - Parameter known: the topic's settings, which the first partition that needs them reads.
-    private func apply(_ topic: TopicImage, _ number: Int32, _ known: inout ReplicaSettings?) {
-        let partition = TopicPartition(topic: topic.name, partition: number)
-        let image = topic.partitions[Int(number)]
-        // Also for the partitions of other lanes, whose records this one sends.
-        let topicNumber =
-            image.replicas.contains(core.nodeID) ? core.metrics.number(of: topic.id, topic.name) : 0
-        guard owns(partition),
-            image.replicas.contains(core.nodeID) || core.replicas.role(of: partition) != .absent,
-            !core.isOffline(partition)
-        else { return }
-        let settings = known ?? ReplicaSettings(core.topicSettings(topic))
-        known = settings
-        flusher.note(settings.log.flushMilliseconds)
-        // Replicas that are being added do not count yet.
-        let configured = settings.minimumInSyncReplicas
-        let minimum =
-            image.addingReplicas.isEmpty ? configured : image.minimumInSyncReplicas(configured)
-        var assignment = PartitionAssignment(
-            partition: partition, topicID: topic.id, leader: image.leader, leaderEpoch: image.leaderEpoch,
-            partitionEpoch: image.partitionEpoch, replicas: image.replicas,
-            inSyncReplicas: image.inSyncReplicas, minimumInSyncReplicas: minimum, settings: settings.log)
-        assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
-        assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
-        assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
-        assignment.topicNumber = topicNumber
-        assignment.isMirrored = core.metadata.mirrors.isReadOnly(topic.id)
-        assignment.hasSteppedDown = core.hasSteppedDown(from: image)
-        if let limits = settings.localRetention {
-            assignment.addRemoteTier(limits, core.metadata, hasStorage: siblings.remoteStorage != nil)
-        }
-        if image.leader == core.nodeID, core.peerView.honorsDemotions {
-            assignment.barredReplicas = core.metadata.barredReplicas(of: image, minimum: configured)
-        }
-        // The high watermark would wait for a follower that had caught up before its disk failed.
-        assignment.barredReplicas += image.replicas.filter {
-            core.metadata.brokers[$0]?.hasDirectory(of: image) == false
-        }
-        applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
-        reportDirectory(of: partition)
-        logEnds.note(partition, image)
-    }
-
-    private func applyRoleChange(_ change: RoleChange) {
-        if handover.isActive && change.current != .leader { handover.release(change.partition) }
-        for service in services { service.roleChanged(change) }
-    }
-
-    /// Retries partitions that lack disk space or file descriptors.
-    func retryReplicas() { for change in core.replicas.retry() { applyRoleChange(change) } }
-
     /// Tells the replicas which brokers may be in sync.
     private func updateBrokers() {
         core.departures.update(core.metadata.brokers, now: core.lane.now)
@@ -400,25 +287,10 @@ final class BrokerLane: @unchecked Sendable {
             Dictionary(uniqueKeysWithValues: eligible.map { ($0.id, $0.epoch) }))
     }
 
-    /// Reports the log directory of a replica to the controller if the metadata name another (KIP-858).
-    private func reportDirectory(of partition: TopicPartition) {
-        guard let topicID = core.metadata.topics.id(named: partition.topic),
-            let directory = core.unreportedDirectory(of: partition)
-        else { return }
-        controller.perform { $0?.directories.note(partition.partition, of: topicID, in: directory) }
-    }
-
     // MARK: Fetches that wait
 
     /// Has a fetch read again when this turn has written its appends.
-    func noteWoken(_ fetch: FetchOperation) { wokenFetches.append(fetch) }
-
-    /// Has the fetches of a follower that wait although time is up be answered, on all lanes.
-    func endIdleFetches(of nodeID: Int32) {
-        for lane in siblings.all {
-            lane.perform(from: self) { for fetch in $0.idleFetches { fetch.endIdling(of: nodeID) } }
-        }
-    }
+    func noteWoken(_ fetch: any WokenFetch) { wokenFetches.append(fetch) }
 
     private func runWokenFetches() {
         // Fetches that are woken meanwhile have the next call.
@@ -454,4 +326,9 @@ final class BrokerLane: @unchecked Sendable {
                 [LogField("path", recovered.opening.path), LogField("reason", error)])
         }
     }
+}
+
+/// A fetch that waits for the end of the turn's appends.
+protocol WokenFetch: AnyObject {
+    func readAgain()
 }

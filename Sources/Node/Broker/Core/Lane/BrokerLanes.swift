@@ -2,7 +2,7 @@ internal import Transport
 
 /// The lanes of a node.
 final class BrokerLanes: @unchecked Sendable {
-    // @unchecked: `all` and `apis` are filled before the lanes run and do not change afterwards.
+    // @unchecked: the variables are filled before the lanes run and do not change afterwards.
 
     private(set) var all: [BrokerLane] = []
     /// The APIs of the broker itself and of its services.
@@ -12,11 +12,13 @@ final class BrokerLanes: @unchecked Sendable {
     let transfers = ReplicaTransfers()
     let transportLanes: [Lane]
     let topicNumbers = TopicNumbers()
-    /// Nil without tiered storage.
-    let remoteStorage: RemoteStorage?
+    /// What services have opened for the whole node.
+    let resources: [any Sendable]
+    /// Includes the services that are switched off.
+    private(set) var serviceTypes: [any LaneService.Type] = []
 
-    init(_ lanes: [Lane], remoteStorage: RemoteStorage? = nil) {
-        self.remoteStorage = remoteStorage
+    init(_ lanes: [Lane], resources: [any Sendable] = []) {
+        self.resources = resources
         transportLanes = lanes
         startPlacement = PartitionPlacement(laneCount: lanes.count)
         all.reserveCapacity(lanes.count)
@@ -25,12 +27,15 @@ final class BrokerLanes: @unchecked Sendable {
     func add(_ lane: BrokerLane) { all.append(lane) }
 
     /// Creates the services on each lane, and serves their APIs. When all lanes are added.
-    func host(_ types: [any LaneService.Type]) {
+    func host(_ types: [any LaneService.Type], beside core: [ServedAPI]) {
+        serviceTypes = types
         for lane in all { lane.host(types) }
         let running = first.services.map { type(of: $0) }
         let switchedOff = types.filter { candidate in !running.contains { $0 == candidate } }
+        let others: [ServedAPI] = switchedOff.flatMap { $0.apis }
         apis = APITable(
-            listed: APITable.core + running.flatMap { $0.apis }, unlisted: switchedOff.flatMap { $0.apis })
+            listed: core + running.flatMap { $0.apis } + others.filter { $0.traits.contains(.alwaysListed) },
+            unlisted: others.filter { !$0.traits.contains(.alwaysListed) })
     }
 
     /// The lane of the controller and of everything else that a node has once.
@@ -45,6 +50,21 @@ final class BrokerLanes: @unchecked Sendable {
             done.finishOne()
         }) { done.finishOne() }
         done.wait()
+    }
+
+    /// Takes a value from every lane; nil if the node is stopping. Not from a lane.
+    func gatherAndWait<Value: Sendable>(_ read: @escaping @Sendable (BrokerLane) -> Value) -> [Value]? {
+        BlockingCall.wait { done in
+            if !first.perform({
+                $0.gatherFromAll {
+                    read($0)
+                } done: {
+                    done($0)
+                }
+            }) {
+                done(nil)
+            }
+        }
     }
 
     /// Starts work on every lane that has not ended.

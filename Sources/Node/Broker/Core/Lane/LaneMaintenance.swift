@@ -83,7 +83,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             let integrity = broker.controller.host?.controller.metadataLogIntegrity
             broker.controller.metadataLogIntegrity.withLock { $0 = integrity }
         case .retry:
-            broker.retryReplicas()
+            broker.roles.retryReplicas()
             if core.logs.store.lacksRoom { freeSpace() }
         }
         schedule(duty)

@@ -1,5 +1,7 @@
 internal import Coordinators
+internal import LogStorage
 internal import RecordFormat
+internal import Replication
 
 /// Questions to other lanes whose answers may take long, such as those of coordinators.
 extension BrokerLane {
@@ -63,4 +65,65 @@ private final class ReturnedAnswer<Answer>: @unchecked Sendable {
     let done: (Answer) -> Void
 
     init(_ done: @escaping (Answer) -> Void) { self.done = done }
+}
+
+extension BrokerLane {
+    /// As `gather`, for work that reads logs. Parts that need the disk are completed one after the other, so
+    /// a request for thousands of partitions has one load queued at a time.
+    func gatherFromLogs<Part: Sendable, Answer: Sendable>(
+        _ parts: [Part], partition: @escaping (Part) -> TopicPartition,
+        failed: @escaping @Sendable (ReplicaError?) -> Answer,
+        work: @escaping @Sendable (BrokerLane, Part, DiskAccess) throws(ReplicaError) -> Answer,
+        done: @escaping ([Answer]) -> Void
+    ) {
+        gather(parts, partition: { partition($0) }, lost: Answer?.some(failed(nil))) {
+            owner, part -> Answer? in
+            do throws(ReplicaError) {
+                return try work(owner, part, owner.core.coldReads.access)
+            } catch {
+                if case .log(_, .notInMemory) = error { return nil }
+                return failed(error)
+            }
+        } done: { [self] found in
+            var answers = found
+            func completeNext(from start: Int) {
+                guard let next = answers[start...].firstIndex(where: { $0 == nil }) else {
+                    return done(answers.compactMap { $0 })
+                }
+                let part = parts[next]
+                complete(
+                    at: partition(part), failed,
+                    { owner, access throws(ReplicaError) in try work(owner, part, access) }
+                ) {
+                    answers[next] = .some($0)
+                    completeNext(from: next + 1)
+                }
+            }
+            completeNext(from: 0)
+        }
+    }
+
+    /// Has the lane of `partition` complete `work`, and calls `then` on this lane.
+    private func complete<Answer: Sendable>(
+        at partition: TopicPartition, _ failed: @escaping @Sendable (ReplicaError?) -> Answer,
+        _ work: @escaping @Sendable (BrokerLane, DiskAccess) throws(ReplicaError) -> Answer,
+        then: @escaping (Answer) -> Void
+    ) {
+        nonisolated(unsafe) let then = then
+        let (home, owner) = (core.lane, self.owner(of: partition))
+        let isSent = owner.core.lane.submit {
+            owner.afterArrival(of: CollectionOfOne(partition), for: .read) {
+                owner.core.coldReads.complete({ access throws(ReplicaError) in try work(owner, access) }) {
+                    result in
+                    let answer: Answer
+                    switch result {
+                    case .success(let value): answer = value
+                    case .failure(let error): answer = failed(error)
+                    }
+                    _ = home.submit { then(answer) }
+                }
+            }
+        }
+        if !isSent { _ = home.submit { then(failed(nil)) } }
+    }
 }

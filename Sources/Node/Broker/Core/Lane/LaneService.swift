@@ -1,22 +1,35 @@
+internal import Base
 internal import ClusterMetadata
 internal import RecordFormat
 internal import Replication
 
-/// A feature that a node hosts beside the data path, such as consumer groups or leases.
+/// A feature that a node hosts, such as fetches, consumer groups or queues.
 ///
 /// `NodeAssembly.services` lists them. Each lane creates its own instance and calls it on its thread, in the
 /// order of that list:
 ///
-///     init → begin → settingsChanged, metadataChanged, roleChanged, in any order → end
+///     init → begin → settingsChanged, metadataChanged, roleChanged, in any order → end → close
 ///
 /// None of these is called for a record or a request, so a service costs produce and fetch nothing. A service
 /// must not wait: it has the lane's timers, `BlockingWork` for disks, and `TopicWriter` for records.
+/// The core and other services reach it only through `ServiceHooks`.
 protocol LaneService: AnyObject {
     /// The APIs that the service adds. Their handlers find the instance with `BrokerLane.service`.
     ///
     /// If the first lane has no instance, ApiVersions omits them. Clients can send them anyway, so the
     /// handlers of such a service use `BrokerLane.serviceIfRunning`.
     static var apis: [ServedAPI] { get }
+
+    /// Opens what the lanes share, before the log directories. It may wait, and prevent the start.
+    /// - Returns: what `BrokerLanes.resources` then has.
+    static func openResource(_ configuration: BrokerConfiguration, logger: Logger) throws(BrokerStartError)
+        -> (any Sendable)?
+
+    /// The service's part of this node's controller. On the first lane.
+    static func makeControllerPart(_ host: ControllerHost) -> (any ControllerPart)?
+
+    /// The service's metrics, whose families exist also while it is switched off. Not from a lane.
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)?
 
     /// Called before the lanes run, for the first lane first. All lanes exist, but have no metadata yet.
     ///
@@ -49,12 +62,20 @@ protocol LaneService: AnyObject {
     /// it without `begin`.
     func end()
 
+    /// The lane's replicas are closed: drops everything that holds the lane.
+    func close()
+
     /// Threads that the service has started for the whole node. Read from the first lane's instance.
     var threads: (any ServiceThreads)? { get }
 }
 
 extension LaneService {
     static var apis: [ServedAPI] { [] }
+    static func openResource(_ configuration: BrokerConfiguration, logger: Logger) throws(BrokerStartError)
+        -> (any Sendable)?
+    { nil }
+    static func makeControllerPart(_ host: ControllerHost) -> (any ControllerPart)? { nil }
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { nil }
     func begin() {}
     func settingsChanged() {}
     func metadataChanged(_ delta: MetadataDelta) {}
@@ -62,6 +83,7 @@ extension LaneService {
     func holdsRecords(of partition: TopicPartition) -> Bool { false }
     func pins(_ partition: TopicPartition) -> Bool { false }
     func end() {}
+    func close() {}
     var threads: (any ServiceThreads)? { nil }
 }
 

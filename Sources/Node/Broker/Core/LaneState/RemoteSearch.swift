@@ -4,12 +4,13 @@ internal import LogStorage
 internal import ObjectStore
 internal import RecordFormat
 internal import RemoteLog
-internal import Settings
 internal import Transport
 
 /// The part of a ListOffsets request by timestamp that concerns the records below a local log.
 struct RemoteSearch: Sendable {
     typealias Answer = ListOffsetsResponse.ListOffsetsPartitionResponse
+    /// The answer of a local log, and the search of the bucket that may replace it.
+    typealias Part = (local: Answer, search: RemoteSearch?)
 
     private let log: CommittedLog
     private let localStart: Offset
@@ -27,7 +28,7 @@ struct RemoteSearch: Sendable {
     }
 
     /// Waits for the store.
-    private func answer(instead local: Answer, _ reader: BucketReader) throws(ObjectStoreError) -> Answer {
+    func answer(instead local: Answer, _ reader: BucketReader) throws(ObjectStoreError) -> Answer {
         let wanted =
             timestamp
             ?? Timestamp(log.manifest.reduce(max(local.timestamp, 0)) { max($0, $1.newestMilliseconds) })
@@ -37,38 +38,5 @@ struct RemoteSearch: Sendable {
         return Answer(
             timestamp: found.record.timestamp.rawValue, offset: found.record.offset,
             leaderEpoch: found.leaderEpoch)
-    }
-
-    /// Replaces the answers of local logs where the bucket has an earlier record.
-    /// - Parameter timeout: of the request, in milliseconds (KIP-1075); 0 or less for the broker's.
-    static func complete(
-        _ parts: [(local: Answer, search: RemoteSearch?)], timeout: Int32, on broker: BrokerLane,
-        then: @escaping ([Answer]) -> Void
-    ) {
-        var pendingCount = parts.count { $0.search != nil }
-        guard pendingCount > 0, let storage = broker.siblings.remoteStorage else {
-            return then(parts.map { $0.search == nil ? $0.local : Answer(errorCode: .kafkaStorageError) })
-        }
-        var answers = parts.map { $0.search == nil ? $0.local : Answer(errorCode: .requestTimedOut) }
-        let (core, isOver) = (broker.core, Locked(false))
-        let limit = timeout > 0 ? Int64(timeout) : core.settings[BrokerSettings.remoteListOffsetsMilliseconds]
-        let timer = core.lane.schedule(afterMilliseconds: limit) {
-            isOver.withLock { $0 = true }
-            then(answers)
-        }
-        for (number, part) in parts.enumerated() {
-            guard let search = part.search else { continue }
-            storage.run(.searches, for: core.lane) { storage -> Answer in
-                if isOver.withLock({ $0 }) { throw ObjectStoreError(.cancelled, "the request has timed out") }
-                return try search.answer(instead: part.local, storage.reader)
-            } then: { result in
-                storage.failures.note("search by timestamp", result, now: core.monotonicTime)
-                answers[number] = (try? result.get()) ?? Answer(errorCode: .kafkaStorageError)
-                pendingCount -= 1
-                guard pendingCount == 0, !isOver.withLock({ $0 }) else { return }
-                core.lane.cancel(timer)
-                then(answers)
-            }
-        }
     }
 }

@@ -19,7 +19,7 @@ enum ProduceHandler {
         _ context: RequestContext, _ frame: BufferSlice, _ parsed: RequestFrame
     ) throws(ProtocolError) {
         let (broker, core) = (context.broker, context.core)
-        let operation = broker.memory.produceOperations.popLast() ?? ProduceOperation(broker)
+        let operation = broker.service(ProduceService.self).operations.popLast() ?? ProduceOperation(broker)
         try parsed.decode(
             into: &operation.request, from: frame.bytes,
             maximumElementCount: core.configuration.requestElementCount, names: broker.memory.names)

@@ -41,6 +41,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
 
     /// The lane of the connection.
     private let home: BrokerLane
+    private let homeService: ProduceService
     /// The lane of the partitions.
     let owner: BrokerLane
     /// The owner's verifier of transactions, looked up once.
@@ -59,8 +60,9 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
 
     init(home: BrokerLane, owner: BrokerLane) {
         self.home = home
+        homeService = home.service(ProduceService.self)
         self.owner = owner
-        verifier = owner.service(TransactionService.self).verifier
+        verifier = owner.service(ProduceService.self).verifier
     }
 
     /// Begins to serve a request.
@@ -74,7 +76,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         operation = nil
         link = Link()
         parts.clearForReuse()
-        home.memory.produceGroups[owner.index].keep(
+        homeService.batches[owner.index].keep(
             self, byteCount: Self.memoryByteCount + parts.reservedByteCount)
     }
 

@@ -31,13 +31,17 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     private static let memoryByteCount = 192
 
     private let broker: BrokerLane
+    private let service: ProduceService
     /// The handler decodes into this before `start`, which overwrites all of it and reuses its lists.
     var request = FlatProduceRequest()
     /// Nil between requests. Not part of `produce`, because other lanes read it while this one changes that.
     private var current: RequestContext?
     private var produce = Produce()
 
-    init(_ broker: BrokerLane) { self.broker = broker }
+    init(_ broker: BrokerLane) {
+        self.broker = broker
+        service = broker.service(ProduceService.self)
+    }
 
     var context: RequestContext {
         guard let current else { invariantFailed("a produce operation is used between two requests") }
@@ -99,7 +103,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         let lane = broker.placement.lane(of: partition)
         for batch in produce.batches where batch.owner.index == lane { return batch }
         let batch =
-            broker.memory.produceGroups[lane].popLast()
+            service.batches[lane].popLast()
             ?? ProduceLaneBatch(home: broker, owner: broker.siblings.all[lane])
         batch.begin(self, produce.options)
         produce.batches.add(batch)
@@ -161,7 +165,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         current = nil
         context.retire()
         let listByteCount = request.topics.reservedByteCount + request.batches.reservedByteCount
-        broker.memory.produceOperations.keep(self, byteCount: Self.memoryByteCount + listByteCount)
+        service.operations.keep(self, byteCount: Self.memoryByteCount + listByteCount)
     }
 
     /// All batches were appended where the client sent them.

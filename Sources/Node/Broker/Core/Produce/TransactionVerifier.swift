@@ -32,7 +32,8 @@ final class TransactionVerifier {
     typealias Inquiry = (TransactionPartitions, _ adds: Bool, @escaping ([ErrorCode]) -> Void) -> Void
 
     private let core: LaneCore
-    private let inquire: Inquiry
+    /// The coordinators set it when they start.
+    var inquire: Inquiry
     /// Bounded by the produce requests in flight.
     private var pending: [Place: Pending] = [:]
     /// Partitions not asked about yet; questions of one turn of the lane are sent together.

@@ -46,6 +46,7 @@ final class AuditTopic: LaneService, LogSink, @unchecked Sendable {
         core = broker.core
         writer = TopicWriter(broker, bufferByteCount: Self.bufferByteCount)
         for lane in broker.siblings.all { lane.audit.copyLines(to: self) }
+        broker.hooks.droppedAuditLineCount = { [self] in droppedLineCount }
     }
 
     /// Read by any thread.

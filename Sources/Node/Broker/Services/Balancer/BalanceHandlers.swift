@@ -9,11 +9,13 @@ internal import Transport
 /// APIs of dmq's own.
 enum BalanceHandlers {
     static let served = [
-        ServedAPI(0...0, .cluster(.describe), .controller) { (request: BalanceRequest, context) in
+        ServedAPI(0...0, .cluster(.describe), [.controller, .alwaysListed]) {
+            (request: BalanceRequest, context) in
             balance(request, context)
         },
         // Not forwarded: a broker looks for the active controller itself.
-        ServedAPI(0...0, .cluster(.clusterAction), .duringStart) { (request: ReportLoadRequest, context) in
+        ServedAPI(0...0, .cluster(.clusterAction), [.duringStart, .alwaysListed]) {
+            (request: ReportLoadRequest, context) in
             let lane = context.core.lane
             context.broker.controller.perform { host in
                 let response = host?.answer(request) ?? ReportLoadResponse(errorCode: .notController)

@@ -5,12 +5,6 @@ internal import KafkaProtocol
 internal import RaftController
 internal import RecordFormat
 
-/// What the balancers of a node have done since its start.
-struct BalancerCounts: Sendable {
-    var begun: [MoveReason: Int] = [:]
-    var revertedCount = 0
-}
-
 /// What the balancer tells operators.
 extension Balancer {
     /// Of the moves in one response.
@@ -19,8 +13,8 @@ extension Balancer {
     /// The status according to the latest plan.
     func status(moveLimit: Int) -> BalanceResponse {
         // Without plans, the last one says nothing any more.
-        var waiting: ArraySlice<MoveScheduler.Entry> = isOn ? scheduler.waiting : []
-        if !beginning.isEmpty { waiting.insert(contentsOf: beginning, at: waiting.startIndex) }
+        var waiting: ArraySlice<MoveScheduler.Entry> = isOn ? runner.scheduler.waiting : []
+        if !runner.beginning.isEmpty { waiting.insert(contentsOf: runner.beginning, at: waiting.startIndex) }
         var blockers = isOn ? outlook?.blockers ?? [] : []
         if isOn, let heldMoves { blockers.append(heldMoves) }
         var response = status(outlook, waiting, blockers, image.balancer, moveLimit: moveLimit)
@@ -42,15 +36,15 @@ extension Balancer {
         _ outlook: Outlook?, _ waiting: ArraySlice<MoveScheduler.Entry>, _ planned: [BlockerText],
         _ steering: BalancerImage, moveLimit: Int
     ) -> BalanceResponse {
-        copies.measure(reports.table, image, now: now)
+        runner.copies.measure(reports.table, image, now: now)
         let running = runningMoves
         var blockers = planned
-        let unfinished = copies.running.filter(\.value.receivers.isEmpty).keys
+        let unfinished = runner.copies.running.filter(\.value.receivers.isEmpty).keys
         if let example = unfinished.min(by: { ($0.topic, $0.partition) < ($1.topic, $1.partition) }) {
             blockers.append(.unfinishedCopies(count: unfinished.count, example: example))
         }
         let options = settings.options(for: steering.run)
-        let isBusy = !waiting.isEmpty || !copies.flowing(image).isEmpty || !reports.insideMoves.isEmpty
+        let isBusy = !waiting.isEmpty || !runner.copies.flowing(image).isEmpty || !reports.insideMoves.isEmpty
         let state: BalancerState =
             if steering.isPaused {
                 .paused
@@ -70,7 +64,7 @@ extension Balancer {
         let remaining = waiting.reduce(running.reduce(Int64(0)) { $0.addingSaturated($1.remainingBytes) }) {
             $0.addingSaturated($1.move.byteCount)
         }
-        let rate = copies.rates(reports).reduce(Int64(0)) { $0.addingSaturated($1) }
+        let rate = runner.copies.rates(reports).reduce(Int64(0)) { $0.addingSaturated($1) }
         let count = running.count + waiting.count
         var milliseconds: Int64 = count == 0 ? 0 : -1
         if count > 0, rate > 0 { milliseconds = remaining.multipliedSaturated(by: 1000) / rate }
@@ -88,13 +82,13 @@ extension Balancer {
 
     /// Nil without copies, or without a limit.
     private var throttleRate: Int64? {
-        copies.running.isEmpty
-            ? nil : copies.throttle.limit(growth: 0, floor: settings.minimumRate, isRestoring: false)
+        runner.copies.running.isEmpty
+            ? nil : runner.copies.throttle.limit(growth: 0, floor: settings.minimumRate, isRestoring: false)
     }
 
     private var runningMoves: [BalanceResponse.Move] {
         var moves = reports.insideMoves.values.map { describe($0.move) }
-        for (partition, copy) in copies.running {
+        for (partition, copy) in runner.copies.running {
             moves.append(
                 BalanceResponse.Move(
                     topic: partition.topic, partitionIndex: partition.partition, action: "copy",
@@ -128,14 +122,4 @@ extension Balancer {
         }
         return shown
     }
-}
-
-extension ControllerHost {
-    /// Takes a broker's report, if this node is the active controller.
-    func answer(_ report: ReportLoadRequest) -> ReportLoadResponse {
-        balancer?.answer(report) ?? ReportLoadResponse(errorCode: .notController)
-    }
-
-    /// Whether this node's balancer has ordered moves between lanes or directories that have not ended.
-    var hasMovesInside: Bool { balancer?.reports.insideMoves.isEmpty == false }
 }

@@ -1,15 +1,13 @@
-internal import Balancing
 internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
 internal import RaftController
-internal import RecordFormat
 internal import Settings
 internal import SystemIO
 internal import Transport
 
-/// The balancer of the active controller: has plans made on another thread, and carries them out. It exists
+/// The balancer of the active controller: has plans made on another thread for its `MoveRunner`. It exists
 /// while this node is the active controller, on the first lane. What must outlast it is in the metadata.
 ///
 ///     change or report → survey → plan (another thread) → round of moves → commit → next round
@@ -21,27 +19,13 @@ final class Balancer: @unchecked Sendable {
 
     let core: LaneCore
     unowned let host: ControllerHost
-    private let workers: BlockingWork
     private var values: SettingValues
     private(set) var settings: BalancerSettings
     /// What operators have asked for, without the brokers that are being filled.
     private var steering: BalancerImage
     var reports = LoadReports()
-    var copies = CopyWatch()
-    var scheduler = MoveScheduler()
-    /// The moves that await their commit.
-    var beginning: [MoveScheduler.Entry] = []
-    /// Until when partitions that have moved for load stay.
-    var resting: [TopicPartition: Int64] = [:]
-    /// Until when brokers on which a copy has stalled get no other.
-    var avoided: [Int32: Int64] = [:]
-    /// The copies that the balancer itself is giving up.
-    var reverting: Set<TopicPartition> = []
-    private(set) var absentSince: [Int32: Int64] = [:]
-    /// When the active brokers became so, as far as this controller knows.
-    private var activeSince: [Int32: Int64] = [:]
-    /// The working log directories of each broker, and since when this controller knows them to be these.
-    private var directories: [Int32: (ids: [DirectoryID], since: Int64)] = [:]
+    private(set) var presence: BrokerPresence
+    private(set) lazy var runner = MoveRunner(self)
 
     private(set) var outlook: Outlook?
     /// The moves of `outlook` whose partitions were held when it was made.
@@ -60,17 +44,12 @@ final class Balancer: @unchecked Sendable {
     /// Requests that wait for the next plan.
     private var waiters: [(CommandRefusal?) -> Void] = []
     private var planTimer: (id: TimerID, time: Int64)?
-    var roundTimer: TimerID?
-    var stepTimer: TimerID?
     private(set) var hasEnded = false
     private var loggedBlocker: BlockerText.Cause?
 
     /// Of requests that wait for a plan, and of dry runs.
     private static let waiterLimit = 256
     private static let dryRunLimit = 8
-    /// After a change of controller, brokers get this long to return before any counts as lost: the whole
-    /// cluster may just be starting.
-    private static let longestGrace: Int64 = 60_000
 
     var image: MetadataImage { host.image }
     var now: Int64 { Int64(core.lane.now / 1_000_000) }
@@ -78,20 +57,18 @@ final class Balancer: @unchecked Sendable {
     var isIdle: Bool { !isPlanning && !isPlanWanted && commandCount == 0 }
     var isOn: Bool { settings.isEnabled || steering.run != nil || !steering.drains.isEmpty }
 
-    init(_ core: LaneCore, _ host: ControllerHost, workers: BlockingWork) {
-        self.core = core
+    init(_ host: ControllerHost) {
+        core = host.core
         self.host = host
-        self.workers = workers
         values = core.configuration.settings.overridden(by: host.image, nodeID: core.nodeID)
         settings = BalancerSettings(values)
         steering = host.image.balancer
         steering.filling = []
         let now = Int64(core.lane.now / 1_000_000)
         quietEnd = host.quorumMember.isAlone ? now : now.addingSaturated(settings.delayMilliseconds)
-        let longest = settings.lostMilliseconds.map { $0 - min($0 / 4, Self.longestGrace) } ?? .max
-        absentSince = host.controller.fencedMilliseconds.mapValues { now - min($0, longest) }
-        notePresence()
-        for partition in image.balancingPartitions { noteChange(of: partition) }
+        presence = BrokerPresence(fencedMilliseconds: host.controller.fencedMilliseconds, settings, now: now)
+        presence.update(image, now: now)
+        for partition in image.balancingPartitions { runner.noteChange(of: partition) }
         if !host.quorumMember.isAlone || steering.run != nil {
             requestPlan(after: settings.delayMilliseconds)
         }
@@ -100,7 +77,8 @@ final class Balancer: @unchecked Sendable {
     /// This node is not the active controller any more.
     func end() {
         hasEnded = true
-        for timer in [planTimer?.id, roundTimer, stepTimer] { if let timer { core.lane.cancel(timer) } }
+        if let planTimer { core.lane.cancel(planTimer.id) }
+        runner.end()
         for waiter in exchange(&waiters, with: []) { waiter(Self.inactive) }
     }
 
@@ -114,9 +92,9 @@ final class Balancer: @unchecked Sendable {
     /// Committed records have changed the image.
     func metadataChanged(_ delta: MetadataDelta) {
         reports.forget(delta, image)
-        noteCopies(delta)
+        runner.noteCopies(delta)
         if !delta.changedBrokers.isEmpty {
-            notePresence()
+            presence.update(image, now: now)
             // Later changes do not prolong the wait, or a broker that comes and goes would stop all moves.
             if now >= quietEnd, !host.quorumMember.isAlone {
                 quietEnd = now.addingSaturated(settings.delayMilliseconds)
@@ -134,28 +112,12 @@ final class Balancer: @unchecked Sendable {
         asked.filling = []
         if asked != steering {
             steering = asked
-            scheduler.releaseHolds()
+            runner.scheduler.releaseHolds()
             if asked.isPaused { reports.withdrawOrders() }
             outdatePlan(isAsked: true)
         }
         if !host.quorumMember.isAlone, !delta.topics.isEmpty || !delta.deletedTopics.isEmpty {
             requestPlan(delays: 1)
-        }
-    }
-
-    private func notePresence() {
-        let (brokers, now) = (image.brokers.sorted, now)
-        func times(_ old: [Int32: Int64], isActive: Bool) -> [Int32: Int64] {
-            Dictionary(
-                uniqueKeysWithValues: brokers.filter { $0.isActive == isActive }.map {
-                    ($0.id, old[$0.id] ?? now)
-                })
-        }
-        absentSince = times(absentSince, isActive: false)
-        activeSince = times(activeSince, isActive: true)
-        directories = directories.filter { image.brokers[$0.key]?.directories == $0.value.ids }
-        for broker in brokers where directories[broker.id] == nil {
-            directories[broker.id] = (broker.directories, now)
         }
     }
 
@@ -176,8 +138,8 @@ final class Balancer: @unchecked Sendable {
         }
         guard broker.epoch == request.brokerEpoch else { return .init(errorCode: .staleBrokerEpoch) }
         reports.note(request, image, window: settings.windowMilliseconds, now: now)
-        copies.noteLatencies(request)
-        endInsideMoves()
+        runner.copies.noteLatencies(request)
+        runner.endInsideMoves()
         // A single node has nothing to balance unless it has several directories, or several busy lanes.
         let isBusy = request.topics.contains { topic in
             topic.partitions.contains { $0.bytesInPerSecond > 0 || $0.bytesOutPerSecond > 0 }
@@ -185,7 +147,8 @@ final class Balancer: @unchecked Sendable {
         if !host.quorumMember.isAlone || request.directories.count > 1 || request.laneCount > 1 && isBusy {
             requestPlan(delays: 3)
         }
-        let limit = copies.limit(of: broker.id, reports.table, image, floor: settings.minimumRate, now: now)
+        let limit = runner.copies.limit(
+            of: broker.id, reports.table, image, floor: settings.minimumRate, now: now)
         return ReportLoadResponse(
             wantsComplete: !reports.isCurrent(broker, nodeID: core.nodeID, now: now),
             copyBytesPerSecond: knowsGrowth(ofCopiesTo: broker.id) ? limit ?? -1 : -1,
@@ -194,7 +157,7 @@ final class Balancer: @unchecked Sendable {
 
     /// Only a partition's leader knows how fast it grows. Without that, a throttle might be too low for ever.
     private func knowsGrowth(ofCopiesTo broker: Int32) -> Bool {
-        copies.running.values.allSatisfy { copy in
+        runner.copies.running.values.allSatisfy { copy in
             guard copy.receivers.contains(broker), let leader = copy.leader.flatMap({ image.brokers[$0] })
             else { return true }
             return reports.isCurrent(leader, nodeID: core.nodeID, now: now)
@@ -223,13 +186,12 @@ final class Balancer: @unchecked Sendable {
 
     private func survey() -> ClusterSurvey {
         let now = now
-        avoided = avoided.filter { now < $0.value }
-        resting = resting.filter { now < $0.value }
+        runner.endPauses(now: now)
         return ClusterSurvey(
             image: image, steering: image.balancer, values: values, reports: reports,
             demotions: host.demotions,
-            absentSince: absentSince, directoriesSince: directories.mapValues(\.since),
-            avoided: Array(avoided.keys), resting: resting, nodeID: core.nodeID,
+            absentSince: presence.absentSince, directoriesSince: presence.directories.mapValues(\.since),
+            avoided: Array(runner.avoided.keys), resting: runner.resting, nodeID: core.nodeID,
             now: now)
     }
 
@@ -237,7 +199,7 @@ final class Balancer: @unchecked Sendable {
     private func compute(_ survey: ClusterSurvey, _ done: @escaping (Outlook) -> Void) {
         nonisolated(unsafe) let done = done
         let lane = core.lane
-        let isSent = workers.submit(for: .planning) {
+        let isSent = host.workers.submit(for: .planning) {
             let outlook = survey.outlook()
             lane.perform { done(outlook) }
         }
@@ -249,7 +211,7 @@ final class Balancer: @unchecked Sendable {
         isPlanWanted = isPlanning || commandCount > 0
         if isPlanWanted { return }
         isPlanning = true
-        endInsideMoves()
+        runner.endInsideMoves()
         let (survey, generation, waiting) = (survey(), generation, exchange(&waiters, with: []))
         compute(survey) { [self] outlook in
             isPlanning = false
@@ -263,13 +225,13 @@ final class Balancer: @unchecked Sendable {
         let now = now
         outlook = new
         last = (generation, now, now - survey.now)
-        scheduler.adopt(new.entries, now: now)
-        let held = new.entries.filter { scheduler.isHeld($0.move.partition, now: now) }
+        runner.scheduler.adopt(new.entries, now: now)
+        let held = new.entries.filter { runner.scheduler.isHeld($0.move.partition, now: now) }
         heldMoves = held.first.map { .failedMoves(count: held.count, example: $0.move.partition) }
         mayMove = generation == self.generation && survey.now >= quietEnd && !awaitsReports(survey)
         guard mayMove else { return requestPlan(after: max(quietEnd - now, settings.delayMilliseconds / 4)) }
         logBlockers(new)
-        if !isPlanWanted { beginRound() }
+        if !isPlanWanted { runner.beginRound() }
         recordProgress(new)
         if new.hasWork, !steering.isPaused { requestPlan(delays: 1) }
         if new.hasTraffic && (!host.quorumMember.isAlone || core.configuration.laneCount > 1)
@@ -283,7 +245,7 @@ final class Balancer: @unchecked Sendable {
     /// Whether a broker's first report is still to be expected. Without it the plan knows no sizes.
     private func awaitsReports(_ survey: ClusterSurvey) -> Bool {
         survey.image.brokers.sorted.contains { broker in
-            guard let since = activeSince[broker.id] else { return false }
+            guard let since = presence.activeSince[broker.id] else { return false }
             return (survey.now - since) / 2 < settings.delayMilliseconds
                 && !survey.reports.isCurrent(broker, nodeID: core.nodeID, now: survey.now)
         }
@@ -319,7 +281,7 @@ final class Balancer: @unchecked Sendable {
             commandCount -= 1
             if hasEnded { return }
             completion(result)
-            if isPlanWanted { plan() } else { scheduleRound() }
+            if isPlanWanted { plan() } else { runner.scheduleRound() }
         }
     }
 

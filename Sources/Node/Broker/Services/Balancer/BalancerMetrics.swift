@@ -2,10 +2,24 @@ internal import Balancing
 internal import KafkaProtocol
 
 /// The balancer. Its gauges have samples on the active controller's node only.
-extension NodeMetrics {
-    func writeBalancer(_ writer: inout some MetricWriter) {
-        guard let controller = status.controller else { return }
-        let balancer = controller.balancer
+struct BalancerMetrics: ServiceMetrics {
+    /// Without its moves.
+    let balancer: BalanceResponse?
+    let counts: BalancerCounts
+
+    /// Nil if the node is stopping. Not from a lane.
+    static func read(of node: BrokerLanes) -> BalancerMetrics? {
+        BlockingCall.wait { done in
+            node.first.controller.perform { host in
+                done(
+                    host?.balancing.map {
+                        BalancerMetrics(balancer: $0.balancer?.status(moveLimit: 0), counts: $0.counts)
+                    })
+            }
+        }
+    }
+
+    func write(to writer: inout some MetricWriter) {
         func gauge(_ name: StaticString, _ meaning: StaticString, _ value: (BalanceResponse) -> Int?) {
             writer.write(name, .gauge, meaning, [balancer].compactMap { $0 }, { _ in [] }, value)
         }
@@ -27,7 +41,6 @@ extension NodeMetrics {
             "dmq_balancer_blockers", .gauge, "things that hold moves up", BlockerText.Cause.allCases,
             { [("cause", $0.rawValue)] }, { cause in balancer?.blockers.count { $0.cause == cause.rawValue } }
         )
-        let counts = controller.balancerCounts
         writer.write(
             "dmq_balancer_moves_total", .counter, "moves that this node's balancer has begun",
             MoveReason.allCases,

@@ -21,14 +21,14 @@ struct LaneLoad: Sendable {
     var copyBytesPerSecond: Int64?
 }
 
-/// Measures the replicas of one lane for the balancer.
+/// Attaches the balancer to a node. On a broker, each instance measures the replicas of its lane.
 ///
 /// | when | what |
 /// | --- | --- |
 /// | every 10 s, at moments at which the lane wakes anyway | all replicas; an idle lane reports nothing |
 /// | when brokers change, or an operator steers the balancer | the same, because a plan will follow |
 /// | every second while this broker takes part in a copy | that copy, and the latency of producers |
-final class LoadSampler: LaneService, TimerHandler {
+final class BalancerService: LaneService, TimerHandler {
     private enum Duty: UInt64 { case regular, soon, copies }
 
     private unowned let broker: BrokerLane
@@ -42,6 +42,12 @@ final class LoadSampler: LaneService, TimerHandler {
 
     private static let soonMilliseconds: Int64 = 100
 
+    static let apis = BalanceHandlers.served
+
+    static func makeControllerPart(_ host: ControllerHost) -> (any ControllerPart)? { BalancerHost(host) }
+
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { BalancerMetrics.read(of: node) }
+
     init?(_ broker: BrokerLane) {
         guard broker.core.configuration.roles.contains(.broker) else { return nil }
         self.broker = broker
@@ -50,7 +56,7 @@ final class LoadSampler: LaneService, TimerHandler {
 
     func begin() {
         settingsChanged()
-        if broker.index == 0 { broker.controller.host?.loads.begin(broker) }
+        if broker.index == 0 { broker.controller.host?.balancing?.loads.begin(broker) }
         for partition in core.metadata.balancingPartitions {
             noteChange(of: partition, core.image(of: partition))
         }
@@ -72,7 +78,7 @@ final class LoadSampler: LaneService, TimerHandler {
         if !delta.deletedTopics.isEmpty {
             for partition in copies { noteChange(of: partition, core.image(of: partition)) }
         }
-        if broker.index == 0 { broker.controller.host?.loads.forgetReplicas(delta) }
+        if broker.index == 0 { broker.controller.host?.balancing?.loads.forgetReplicas(delta) }
         if !delta.changedBrokers.isEmpty || delta.changesBalancer { sampleSoon() }
     }
 
@@ -112,7 +118,7 @@ final class LoadSampler: LaneService, TimerHandler {
             if copyPeriodStart == nil { _ = core.metrics.produceLatencies.takeCounts(isUsual: true) }
             let load = sampleAll()
             if !load.changes.isEmpty { report(load) }
-            if broker.index == 0 { broker.controller.host?.loads.keepAlive() }
+            if broker.index == 0 { broker.controller.host?.balancing?.loads.keepAlive() }
         case .soon:
             isSampleDue = false
             report(sampleAll())
@@ -121,7 +127,9 @@ final class LoadSampler: LaneService, TimerHandler {
         }
     }
 
-    private func report(_ load: LaneLoad) { broker.controller.perform { $0?.loads.noteLoad(load) } }
+    private func report(_ load: LaneLoad) {
+        broker.controller.perform { $0?.balancing?.loads.noteLoad(load) }
+    }
 
     // MARK: Measuring
 

@@ -208,7 +208,7 @@ final class LoadReporter {
         for move in response.moves { carryOut(move) }
         if !response.moves.isEmpty {
             for lane in broker?.siblings.all ?? [] {
-                lane.perform { $0.serviceIfRunning(LoadSampler.self)?.sampleSoon() }
+                lane.perform { $0.serviceIfRunning(BalancerService.self)?.sampleSoon() }
             }
         }
         if response.wantsComplete, !isResending { return retry() }

@@ -7,15 +7,46 @@ internal import RaftController
 internal import RecordFormat
 internal import Transport
 
-/// How the balancer begins the moves of a plan, and follows them to their end.
-extension Balancer {
+/// Begins the moves of a plan, and follows them to their end.
+final class MoveRunner {
+    private unowned let balancer: Balancer
+    var copies = CopyWatch()
+    var scheduler = MoveScheduler()
+    /// The moves that await their commit.
+    private(set) var beginning: [MoveScheduler.Entry] = []
+    /// Until when partitions that have moved for load stay.
+    private(set) var resting: [TopicPartition: Int64] = [:]
+    /// Until when brokers on which a copy has stalled get no other.
+    private(set) var avoided: [Int32: Int64] = [:]
+    /// The copies that the balancer itself is giving up.
+    private var reverting: Set<TopicPartition> = []
+    private var roundTimer: TimerID?
+    private var stepTimer: TimerID?
+
     /// Between two rounds. Moves that end meanwhile are replaced together.
     private static let roundMilliseconds: Int64 = 50
+
+    private var core: LaneCore { balancer.core }
+    private var image: MetadataImage { balancer.image }
+    private var settings: BalancerSettings { balancer.settings }
+    private var now: Int64 { balancer.now }
+
+    init(_ balancer: Balancer) { self.balancer = balancer }
+
+    func end() { for timer in [roundTimer, stepTimer] { if let timer { core.lane.cancel(timer) } } }
+
+    /// Forgets the partitions and brokers whose pauses are over.
+    func endPauses(now: Int64) {
+        avoided = avoided.filter { now < $0.value }
+        resting = resting.filter { now < $0.value }
+    }
 
     // MARK: Beginning
 
     func scheduleRound() {
-        guard roundTimer == nil, !hasEnded, mayMove, !scheduler.waiting.isEmpty else { return }
+        guard roundTimer == nil, !balancer.hasEnded, balancer.mayMove, !scheduler.waiting.isEmpty else {
+            return
+        }
         roundTimer = core.lane.schedule(afterMilliseconds: Self.roundMilliseconds) { [weak self] in
             self?.roundTimer = nil
             self?.beginRound()
@@ -24,14 +55,16 @@ extension Balancer {
 
     /// Begins the moves for which their brokers have room.
     func beginRound() {
-        guard mayMove, isIdle, !image.balancer.isPaused, !scheduler.waiting.isEmpty else { return }
-        let (image, now, demotions) = (image, now, host.demotions)
-        copies.measure(reports.table, image, now: now)
+        guard balancer.mayMove, balancer.isIdle, !image.balancer.isPaused, !scheduler.waiting.isEmpty else {
+            return
+        }
+        let (image, now, demotions) = (image, now, balancer.host.demotions)
+        copies.measure(balancer.reports.table, image, now: now)
         var slots = MoveScheduler.Slots(copiesPerBroker: settings.copiesPerBroker)
         for copy in copies.flowing(image) {
             slots.addCopy(from: copy.leader, to: copy.receivers, byteCount: copy.byteCount)
         }
-        let inside = reports.insideMoves
+        let inside = balancer.reports.insideMoves
         for move in inside.values { slots.addMove(inside: move.broker) }
         let countBefore = scheduler.waiting.count
         let round = scheduler.takeRound(slots, now: now) { entry in
@@ -45,7 +78,7 @@ extension Balancer {
             case .leader, .copy: reassigned.append(entry)
             case .lane, .directory:
                 guard let topicID = image.topics.id(named: entry.move.partition.topic) else { continue }
-                reports.order(entry.move, topicID, now: now)
+                balancer.reports.order(entry.move, topicID, now: now)
                 noteBegun(entry.move)
             }
         }
@@ -61,10 +94,10 @@ extension Balancer {
                 isEvacuation: move.reason == .lostBroker || move.reason == .drain)
         }
         beginning = entries
-        submit(MovePartitions(steps)) { [self] result in
+        balancer.submit(MovePartitions(steps)) { [self] result in
             beginning = []
             // The next plan has the moves again.
-            guard case .success(let refusals) = result else { return requestPlan(delays: 1) }
+            guard case .success(let refusals) = result else { return balancer.requestPlan(delays: 1) }
             for (entry, refusal) in zip(entries, refusals) {
                 if let refusal {
                     noteFailure(of: entry.move.partition, refusal.message)
@@ -76,9 +109,9 @@ extension Balancer {
     }
 
     private func noteBegun(_ move: Move) {
-        host.balancerCounts.begun[move.reason, default: 0] += 1
+        balancer.host.balancing?.counts.begun[move.reason, default: 0] += 1
         if move.reason.isForLoad { resting[move.partition] = now.addingSaturated(settings.restMilliseconds) }
-        let shown = describe(move)
+        let shown = balancer.describe(move)
         var fields = [LogField("partition", move.partition), LogField("reason", move.reason.rawValue)]
         if let from = shown.sourcePlace, let to = shown.targetPlace {
             fields += [LogField("broker", shown.sourceID), LogField("from", from), LogField("to", to)]
@@ -94,14 +127,14 @@ extension Balancer {
         core.logger.log(
             .info, "balancer move postponed", [LogField("partition", partition), LogField("reason", reason)])
         scheduler.hold(partition, milliseconds: holdMilliseconds ?? settings.delayMilliseconds / 2, now: now)
-        requestPlan(delays: 1)
+        balancer.requestPlan(delays: 1)
     }
 
     // MARK: Ending
 
     func endInsideMoves() {
-        if reports.insideMoves.isEmpty { return }
-        let ended = reports.takeEndedMoves(image, now: now)
+        if balancer.reports.insideMoves.isEmpty { return }
+        let ended = balancer.reports.takeEndedMoves(image, now: now)
         for (move, isDone) in ended where !isDone {
             noteFailure(
                 of: move.partition, "its broker has not carried it out",
@@ -130,7 +163,7 @@ extension Balancer {
         scheduleRound()
         guard let ended, let topicID, let partition else { return }
         for broker in ended.sources + ended.targets where !partition.replicas.contains(broker) {
-            reports.noteRemoval(of: name.partition, topicID, from: broker, now: now)
+            balancer.reports.noteRemoval(of: name.partition, topicID, from: broker, now: now)
         }
         if ended.targets.allSatisfy(partition.replicas.contains) {
             if ended.reason.isForLoad { resting[name] = now.addingSaturated(settings.restMilliseconds) }
@@ -140,7 +173,7 @@ extension Balancer {
                 [LogField("partition", name), LogField("replicas", replicas)])
             return
         }
-        host.balancerCounts.revertedCount += 1
+        balancer.host.balancing?.counts.revertedCount += 1
         // A user has cancelled it, and would not want to see it again at once.
         if !reverting.contains(name) {
             noteFailure(of: name, "it was cancelled", holdMilliseconds: settings.stallMilliseconds)
@@ -148,7 +181,7 @@ extension Balancer {
     }
 
     private func scheduleStep() {
-        guard stepTimer == nil, !hasEnded, !copies.running.isEmpty else { return }
+        guard stepTimer == nil, !balancer.hasEnded, !copies.running.isEmpty else { return }
         // Half a step after the brokers' reports, so that each step has one from each.
         let period = CopyWatch.stepMilliseconds
         let delay = period - (now + period / 2) % period
@@ -161,8 +194,8 @@ extension Balancer {
     /// Steers the throttle, and gives up the copies that will not end.
     private func step() {
         let now = now
-        copies.measure(reports.table, image, now: now)
-        copies.steer(reports, now: now)
+        copies.measure(balancer.reports.table, image, now: now)
+        copies.steer(balancer.reports, now: now)
         scheduleStep()
         guard reverting.isEmpty else { return }
         for (partition, copy) in copies.running {
@@ -188,17 +221,17 @@ extension Balancer {
         }
         if reverting.isEmpty { return }
         let partitions = reverting.sorted { ($0.topic, $0.partition) < ($1.topic, $1.partition) }
-        submit(RevertMoves(partitions)) { [self] _ in
+        balancer.submit(RevertMoves(partitions)) { [self] _ in
             reverting = []
-            outdatePlan(isAsked: true)
+            balancer.outdatePlan(isAsked: true)
         }
     }
 
     private func receiver(_ id: Int32) -> RunningCopy.Receiver {
         guard let broker = image.brokers[id], image.balancer.drains[id] == nil else { return .gone }
-        if let since = absentSince[id] {
+        if let since = balancer.presence.absentSince[id] {
             return now - since >= settings.lostMilliseconds ?? .max ? .gone : .absent
         }
-        return reports.isCurrent(broker, nodeID: core.nodeID, now: now) ? .reporting : .silent
+        return balancer.reports.isCurrent(broker, nodeID: core.nodeID, now: now) ? .reporting : .silent
     }
 }

@@ -7,7 +7,7 @@ internal import Transport
 
 /// Keeps the last hour of a broker for the charts of the console. At the end of each interval every lane adds
 /// the growth of the counters that it has for `/metrics`, so requests cost nothing more.
-final class HistoryService: LaneService, TimerHandler {
+final class HistoryService: LaneService, HistoryHook, TimerHandler {
     private let core: LaneCore
     /// Shared by the lanes of a node.
     private let history: Locked<BrokerHistory>
@@ -28,6 +28,7 @@ final class HistoryService: LaneService, TimerHandler {
             history = broker.siblings.first.service(HistoryService.self).history
             lag = nil
         }
+        broker.hooks.history = self
     }
 
     func beginRecording() {
@@ -80,28 +81,17 @@ final class HistoryService: LaneService, TimerHandler {
         return sample
     }
 
-    /// The response to a request for the history; nil if the request is none, or this node keeps no history.
-    static func response(
+    func response(
         to request: DescribeClusterRequest, _ context: RequestContext
     ) -> DescribeClusterResponse? {
-        guard let since = HistorySinceField.read(request.unknownTaggedFields),
-            let service = context.broker.serviceIfRunning(HistoryService.self), service.isRecording
+        guard let since = HistorySinceField.read(request.unknownTaggedFields), isRecording
         else { return nil }
         guard context.isFromNode || context.allowsOnCluster(.describe) else {
             return DescribeClusterResponse(errorCode: .clusterAuthorizationFailed)
         }
-        let samples = service.history.withLock { $0.samples(after: since) }
+        let samples = history.withLock { $0.samples(after: since) }
         var response = DescribeClusterResponse(clusterID: context.core.clusterID)
         response.unknownTaggedFields = [HistoryField.make(numbers: HistorySample.numbers(of: samples))]
         return response
-    }
-}
-
-extension BrokerNode {
-    /// Starts to record the history, once. Nodes without an HTTP interface have no use for it.
-    public func beginHistory() {
-        for lane in lanes.all {
-            _ = lane.perform { $0.serviceIfRunning(HistoryService.self)?.beginRecording() }
-        }
     }
 }

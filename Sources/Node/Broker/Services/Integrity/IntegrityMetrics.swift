@@ -1,27 +1,41 @@
+internal import Settings
+
 /// The metrics about damage, repairs and the scrubber.
-extension IntegrityStatus {
-    /// - Parameter intervalMilliseconds: `dmq.scrub.interval.ms`, against which alerts measure a pass's age.
-    func write(intervalMilliseconds: Int64, to writer: inout some MetricWriter) {
+struct IntegrityMetrics: ServiceMetrics {
+    private let status: IntegrityStatus
+    /// `dmq.scrub.interval.ms`, against which alerts measure a pass's age.
+    private let intervalMilliseconds: Int64
+
+    init(of node: BrokerLanes) {
+        status = node.first.service(IntegrityService.self).status
+        intervalMilliseconds =
+            node.gatherAndWait { $0.core.settings[BrokerSettings.scrubIntervalMilliseconds] }?.first ?? 0
+    }
+
+    func write(to writer: inout some MetricWriter) {
         writer.write(
             "dmq_damaged_ranges", .gauge, "damaged ranges of logs, and indexes, that await a repair",
-            damage.count)
+            status.damage.count)
         writer.write(
             "dmq_damaged_ranges_unrepairable", .gauge, "damaged ranges whose last repair has failed",
-            damage.count { $0.obstacle != nil })
+            status.damage.count { $0.obstacle != nil })
         writer.write(
-            "dmq_damage_found_total", .counter, "files that were found damaged or missing", foundCount)
-        writer.write("dmq_damage_repaired_total", .counter, "damaged files that were repaired", repairedCount)
+            "dmq_damage_found_total", .counter, "files that were found damaged or missing", status.foundCount)
+        writer.write(
+            "dmq_damage_repaired_total", .counter, "damaged files that were repaired", status.repairedCount)
         writer.write(
             "dmq_damage_copied_bytes_total", .counter,
             "bytes that repairs have fetched from replicas and the bucket",
-            Int(copiedByteCount))
+            Int(status.copiedByteCount))
         writer.write(
             "dmq_damage_given_up_offsets_total", .counter,
             "offsets of damaged records that an operator has given up",
-            Int(givenUpOffsetCount))
-        writer.write("dmq_scrub_running", .gauge, "1 during a pass of the scrubber", scrub.isRunning ? 1 : 0)
+            Int(status.givenUpOffsetCount))
         writer.write(
-            "dmq_scrub_read_bytes_total", .counter, "bytes that the scrubber has read", Int(scrubbedByteCount)
+            "dmq_scrub_running", .gauge, "1 during a pass of the scrubber", status.scrub.isRunning ? 1 : 0)
+        writer.write(
+            "dmq_scrub_read_bytes_total", .counter, "bytes that the scrubber has read",
+            Int(status.scrubbedByteCount)
         )
         writer.write(
             "dmq_scrub_interval_seconds", .gauge, "time between passes of the scrubber; 0: only on request",
@@ -30,6 +44,6 @@ extension IntegrityStatus {
             MetricFamily(
                 "dmq_scrub_finished_time_seconds", .gauge,
                 "Unix time at which the last complete pass ended, if there was one"))
-        if let time = scrub.finishedMilliseconds { writer.sample([], Double(time) / 1000) }
+        if let time = status.scrub.finishedMilliseconds { writer.sample([], Double(time) / 1000) }
     }
 }

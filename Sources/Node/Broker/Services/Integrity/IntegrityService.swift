@@ -29,7 +29,9 @@ final class IntegrityService: LaneService, @unchecked Sendable {
         var giveUps: [GiveUpReply] = []
     }
 
-    static var apis: [ServedAPI] { ReadReplicaHandler.served }
+    static var apis: [ServedAPI] { ReadReplicaHandler.served + ScrubHandler.served }
+
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { IntegrityMetrics(of: node) }
 
     /// The logs of a lane that are repaired at a time. Each has files open and a megabyte in memory.
     private static let runningLimit = 4
@@ -226,7 +228,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
         }
         publish(partition)
         // A follower that has waited fetches now, and a coordinator that has met the damage loads again.
-        if log != nil, core.knows(partition) { broker.applyMetadata(to: partition) }
+        if log != nil, core.knows(partition) { broker.roles.applyMetadata(to: partition) }
     }
 
     private func publish(_ partition: TopicPartition) {

@@ -36,7 +36,7 @@ struct OtherCopies {
 
     let partition: TopicPartition
     let core: LaneCore
-    private let tiering: TieringService?
+    private let bucket: (any BucketHook)?
 
     private static let timeoutMilliseconds: Int64 = 15_000
     /// The last version of Fetch that names topics, and one in which followers serve consumers.
@@ -45,7 +45,7 @@ struct OtherCopies {
     init(of partition: TopicPartition, _ broker: BrokerLane) {
         self.partition = partition
         core = broker.core
-        tiering = broker.serviceIfRunning(TieringService.self)
+        bucket = broker.hooks.bucket
     }
 
     /// The in-sync replicas come first.
@@ -57,7 +57,7 @@ struct OtherCopies {
 
     var sources: [Source] {
         replicas.map { .replica($0) }
-            + (tiering != nil && core.logs[partition]?.isTiered == true ? [.bucket] : [])
+            + (bucket != nil && core.logs[partition]?.isTiered == true ? [.bucket] : [])
     }
 
     /// Asks the replicas in turn until one is intact.
@@ -92,7 +92,7 @@ struct OtherCopies {
                     BufferSlice(IOBuffer(copying: bytes)), purgeMark: mark, compactedEndOffset: compactedEnd)
         }
         guard case .replica(let id) = source else {
-            tiering?.readCopy(of: partition, from: offset) { then(reply($0 ?? [], 0, .zero)) }
+            bucket?.readCopy(of: partition, from: offset) { then(reply($0 ?? [], 0, .zero)) }
             return
         }
         ask(id, offset, byteCount: Int32(ReadReplicaHandler.byteLimit)) { response in

@@ -105,7 +105,7 @@ enum ScrubHandler {
             repairs: status.recentRepairs.map {
                 .init(timeMilliseconds: $0.timeMilliseconds, path: $0.path, reason: $0.reason)
             })
-        node.damage += broker.siblings.remoteStorage?.failures.damage ?? []
+        node.damage += broker.hooks.bucket?.damage ?? []
         return node
     }
 

@@ -237,8 +237,8 @@ final class Scrubber: @unchecked Sendable {
 
     private func verifyBucket(_ pass: Int) {
         broker.siblings.start { lane, done in
-            guard let tiering = lane.serviceIfRunning(TieringService.self) else { return done() }
-            tiering.verifyBucket(then: done)
+            guard let bucket = lane.hooks.bucket else { return done() }
+            bucket.verifyBucket(then: done)
         } then: { [self] in
             _ = core.lane.submit { [self] in finishPass(pass) }
         }

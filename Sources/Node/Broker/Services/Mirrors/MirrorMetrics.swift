@@ -4,7 +4,7 @@ internal import KafkaProtocol
 internal import RecordFormat
 
 /// What one lane knows about a mirror.
-struct MirrorSample: Sendable {
+private struct MirrorSample: Sendable {
     let name: String
     let report: MirrorProgressResponse
     /// In the order of the report.
@@ -22,7 +22,7 @@ struct MirrorSample: Sendable {
 }
 
 /// Mirrors. Each node has samples for the partitions that it leads.
-extension NodeMetrics {
+struct MirrorMetrics: ServiceMetrics {
     private struct MirroredTopicSample {
         let labels: [MetricLabel]
         var partitions: [MirrorProgressResponse.Partition] = []
@@ -34,8 +34,11 @@ extension NodeMetrics {
         }
     }
 
-    func writeMirrors(_ writer: inout some MetricWriter) {
-        let samples = lanes.flatMap(\.mirrors)
+    private let samples: [MirrorSample]
+
+    init(of node: BrokerLanes) { samples = Array((node.gatherAndWait(MirrorSample.all) ?? []).joined()) }
+
+    func write(to writer: inout some MetricWriter) {
         var byName: NameDictionary<MirroredTopicSample> = [:]
         for sample in samples {
             for (name, topic) in zip(sample.topicNames, sample.report.topics) {

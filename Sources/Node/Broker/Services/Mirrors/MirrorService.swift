@@ -11,6 +11,8 @@ internal import Replication
 final class MirrorService: LaneService {
     static var apis: [ServedAPI] { MirrorHandlers.served }
 
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { MirrorMetrics(of: node) }
+
     private unowned let broker: BrokerLane
     private(set) var mirrors: NameDictionary<LaneMirror> = [:]
     private var supervisors: NameDictionary<MirrorSupervisor> = [:]

@@ -110,7 +110,10 @@ struct TargetCluster {
 
     /// Commits as a tool does, which the coordinator refuses while the group has members.
     private func commitHere(_ group: MirrorProgressRequest.Group, _ done: @escaping (ErrorCode) -> Void) {
-        if group.isShared { return MirroredQueue(broker: broker, group: group).store(done) }
+        if group.isShared {
+            guard let queues = broker.hooks.queues else { return done(.unsupportedVersion) }
+            return queues.storeMirrored(group, done)
+        }
         let client = GroupClient(broker: broker)
         var question = OffsetFetchRequest.OffsetFetchRequestGroup(groupID: group.groupID, topics: nil)
         question.unknownTaggedFields = [CommitTime.question]

@@ -129,12 +129,10 @@ final class LedQueue: FetchWaiter {
         core.coldReads.complete(attempt, then: then)
     }
 
-    private func readRemote(_ leader: LeaderReplica, from offset: Offset, byteCount: Int) -> RemoteReads
-        .Records?
-    {
+    private func readRemote(_ leader: LeaderReplica, from offset: Offset, byteCount: Int) -> RemoteRecords? {
         do {
-            return try RemoteReads.read(
-                leader, on: service.broker, from: offset, maximumByteCount: byteCount, for: self,
+            return try service.broker.readRemote(
+                leader, from: offset, maximumByteCount: byteCount, for: self,
                 wake: advanceSoon)
         } catch {
             warn("queue cannot read its log", "\(error)")
@@ -178,7 +176,7 @@ final class LedQueue: FetchWaiter {
         withLog(find) { [self] result in
             guard case .success(let found) = result else { return endLoad() }
             let local = RemoteSearch.Answer(offset: Offset(found.offset))
-            RemoteSearch.complete([(local, found.search)], timeout: 0, on: service.broker) { [self] answers in
+            service.broker.searchRemote([(local, found.search)], timeout: 0) { [self] answers in
                 guard !hasEnded, let answer = answers.first, answer.errorCode == .none else {
                     return endLoad()
                 }

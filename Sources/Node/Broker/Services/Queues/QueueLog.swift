@@ -31,7 +31,7 @@ struct QueueLog {
     let coldReads: ColdReads
     let buffers: Buffers
     /// Reads below the local log. Nil while the records are downloaded; the queue is woken afterwards.
-    let readRemote: (_ offset: Offset, _ byteCount: Int) -> RemoteReads.Records?
+    let readRemote: (_ offset: Offset, _ byteCount: Int) -> RemoteRecords?
 
     private var log: PartitionLog { leader.log }
     private var limit: ReadLimit { readsCommitted ? .lastStableOffset : .highWatermark }
@@ -99,12 +99,12 @@ struct QueueLog {
         return .none
     }
 
-    private func find(_ offset: Int64, _ byteCount: Int) throws(LogError) -> RemoteReads.Records? {
+    private func find(_ offset: Int64, _ byteCount: Int) throws(LogError) -> RemoteRecords? {
         if offset >= endOffset { return nil }
         if Offset(offset) < log.logStartOffset { return readRemote(Offset(offset), byteCount) }
         let local = try log.read(
             from: Offset(offset), maximumByteCount: byteCount, limit: limit, access: access)
-        return RemoteReads.Records(slice: local.slice, abortedTransactions: [])
+        return RemoteRecords(slice: local.slice, abortedTransactions: [])
     }
 
     private func batches(in slice: LogSlice) throws(LogError) -> [Batch] {

@@ -6,7 +6,7 @@ internal import RecordFormat
 internal import Transport
 
 /// The figures of the share groups whose coordinators are on this node, also of those without members.
-struct QueueMetrics: Sendable {
+struct QueueMetrics: ServiceMetrics {
     private struct Row: Sendable {
         let group: String
         let topic: String

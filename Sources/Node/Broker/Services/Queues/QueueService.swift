@@ -15,6 +15,8 @@ final class QueueService: LaneService, @unchecked Sendable {
     // @unchecked: touched on its lane only.
     static let apis = ShareGroupHandlers.served + ShareFetchHandlers.served + ShareOffsetHandlers.served
 
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { QueueMetrics.read(of: node) }
+
     /// What the limits of the whole broker apply to.
     struct Usage {
         var queueCount = 0
@@ -44,6 +46,7 @@ final class QueueService: LaneService, @unchecked Sendable {
         let limit = broker.core.settings[BrokerSettings.shareMaximumSessions]
         sessions = first?.sessions ?? Locked(ShareSessions(sessionLimit: limit))
         usage = first?.usage ?? Locked(Usage())
+        broker.hooks.queues = self
     }
 
     /// Checks that the cluster has share groups, and that the caller may use this one.
@@ -101,20 +104,6 @@ final class QueueService: LaneService, @unchecked Sendable {
 
     private var allQueues: [LedQueue] { queues.values.flatMap(\.values) }
 
-    /// Closes the sessions that a connection has opened, and releases their records.
-    func connectionClosed(_ number: Int) {
-        let members = sessions.withLock { $0.close(connection: number) }
-        for lane in broker.siblings.all where !members.isEmpty {
-            lane.perform { lane in
-                for member in members {
-                    for queue in lane.service(QueueService.self).queues(of: member.group) {
-                        queue.release(member)
-                    }
-                }
-            }
-        }
-    }
-
     /// Asks the controller for a topic, unless such a request is under way. Callers try again later.
     func createTopic(_ topic: CreateTopics.NewTopic) {
         guard topicsBeingCreated.insert(topic.name).inserted else { return }
@@ -149,5 +138,32 @@ final class QueueService: LaneService, @unchecked Sendable {
     func end() {
         hasEnded = true
         for queue in allQueues { remove(queue) }
+    }
+}
+
+extension QueueService: QueueHook {
+    func connectionClosed(_ number: Int) {
+        let members = sessions.withLock { $0.close(connection: number) }
+        for lane in broker.siblings.all where !members.isEmpty {
+            lane.perform { lane in
+                for member in members {
+                    for queue in lane.service(QueueService.self).queues(of: member.group) {
+                        queue.release(member)
+                    }
+                }
+            }
+        }
+    }
+
+    func deleteState(of group: String, _ context: RequestContext, done: @escaping (ErrorCode) -> Void) {
+        ShareOffsetHandlers.deleteAllState(of: group, context, done: done)
+    }
+
+    func addProblems(to response: ListGroupsResponse, _ context: RequestContext) {
+        QueueMetrics.addProblems(to: response, context)
+    }
+
+    func storeMirrored(_ group: MirrorProgressRequest.Group, _ done: @escaping (ErrorCode) -> Void) {
+        MirroredQueue(broker: broker, group: group).store(done)
     }
 }

@@ -188,8 +188,6 @@ enum ShareOffsetHandlers {
         }
     }
 
-    /// The first step of DeleteGroups: a share group must outlive its state, or that could never be found
-    /// again. Other types of groups pass without an error.
     static func deleteAllState(
         of group: String, _ context: RequestContext, done: @escaping (ErrorCode) -> Void
     ) {

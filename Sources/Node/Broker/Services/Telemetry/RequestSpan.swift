@@ -10,7 +10,7 @@ internal import Transport
 /// decompressed and searched for `traceparent` headers when the span is encoded.
 ///
 /// A request has records of many traces, so its span begins a trace of its own and links to theirs.
-final class RequestSpan: @unchecked Sendable {
+final class RequestSpan: TracedRequest, @unchecked Sendable {
     // @unchecked: touched by the connection's lane until `end`, then by the thread of `NodeTelemetry`.
 
     /// The default of OpenTelemetry's SDKs.

@@ -85,7 +85,9 @@ enum TelemetryHandlers {
         let state = context.connection.context as? ConnectionState
         let telemetry = context.broker.serviceIfRunning(TelemetryService.self)
         let version = telemetry?.subscriptionVersion ?? 0
-        if let known = state?.clientInstance, known.id == id, known.subscriptionVersion == version {
+        if let known = state?.clientInstance as? ClientInstance, known.id == id,
+            known.subscriptionVersion == version
+        {
             return known
         }
         let options = telemetry?.options(for: identity(id, context)) ?? ClientInstance.Options()

@@ -6,8 +6,12 @@ internal import SystemIO
 
 /// A lane's part of the export to OpenTelemetry: samples requests, and matches clients with the subscriptions
 /// to metrics. Runs only on a node with `dmq.otlp.endpoint`.
-final class TelemetryService: LaneService {
+final class TelemetryService: LaneService, RequestTracer {
     static let apis = TelemetryHandlers.served
+
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? {
+        ExportMetrics(exports: node.first.serviceIfRunning(TelemetryService.self)?.node.exporter.counts ?? [])
+    }
 
     private unowned let broker: BrokerLane
     /// Shared by all lanes.
@@ -33,6 +37,7 @@ final class TelemetryService: LaneService {
         let settings = core.settings
         decompressor = Decompressor(maximumByteCount: settings[BrokerSettings.telemetryBytes])
         sampledCount = UInt64(settings[BrokerSettings.otlpSampleRatio] * Double(Self.sampleScale))
+        broker.hooks.tracer = self
     }
 
     var threads: (any ServiceThreads)? { node }
@@ -47,7 +52,7 @@ final class TelemetryService: LaneService {
     }
 
     /// Nil unless the request is sampled. Those of other nodes, which never pause, are not.
-    func beginSpan(for caller: Caller) -> RequestSpan? {
+    func beginSpan(for caller: Caller) -> (any TracedRequest)? {
         caller.nodeID == nil && generator.chance(sampledCount, in: Self.sampleScale) ? RequestSpan() : nil
     }
 

@@ -15,7 +15,7 @@ struct CommitRemoteLog: BrokerCommand {
 
     /// Not forwarded: a broker looks for the active controller itself.
     static let served = [
-        ServedAPI(0...0, .cluster(.clusterAction), .duringStart) {
+        ServedAPI(0...0, .cluster(.clusterAction), [.duringStart, .alwaysListed]) {
             (request: CommitRemoteLogRequest, context) in
             context.submit(CommitRemoteLog(request)) { answer in
                 guard case .failure(let refusal) = answer.result else {

@@ -11,13 +11,6 @@ internal import Transport
 /// Finds records below the start of a local log in the node's cache, and starts the downloads that it lacks.
 /// It never waits: a reader without records is woken when any download has ended, and reads again.
 final class RemoteReads {
-    /// Batches in a file, as a read of the log returns them.
-    struct Records {
-        /// Nil if no record follows the offset.
-        let slice: LogSlice?
-        let abortedTransactions: [AbortedTransaction]
-    }
-
     /// A read's partition.
     private struct Source {
         let partition: TopicPartition
@@ -53,37 +46,10 @@ final class RemoteReads {
 
     private var now: Int64 { core.monotonicTime.wholeMilliseconds }
 
-    /// Finds the batches from `offset` on, which is below the replica's local log: at most `maximumByteCount`
-    /// bytes, but at least one batch. All of them are stable.
-    ///
-    /// - Parameter wake: if the result is nil, it is called once for `reader` when another read may succeed.
-    static func read(
-        _ replica: any ReadableReplica, on broker: BrokerLane, from offset: Offset, maximumByteCount: Int,
-        for reader: AnyObject, wake: @escaping () -> Void
-    ) throws(ReplicaError) -> Records? {
-        let (partition, log) = (replica.partition, replica.log)
-        let committed = CommittedLog(partition, broker.core.metadata)
-        // A follower may hear of an eviction from its leader before its metadata have the upload.
-        if replica is FollowerReplica, offset >= committed?.manifest.endOffset ?? .zero {
-            throw .notLeader(partition)
-        }
-        guard let committed, offset >= log.earliestOffset else {
-            throw .log(
-                partition,
-                .offsetOutOfRange(requested: offset, start: log.earliestOffset, end: log.logEndOffset))
-        }
-        guard let reads = broker.serviceIfRunning(TieringService.self)?.reads else {
-            throw .offline(partition, reason: "its records are in tiered storage; set dmq.remote.storage.url")
-        }
-        let source = Source(partition: partition, log: committed, end: log.logStartOffset)
-        if let records = try reads.read(source, replica, offset, maximumByteCount) { return records }
-        reads.wait(reader, wake)
-        return nil
-    }
-
-    private func read(
-        _ source: Source, _ replica: any ReadableReplica, _ offset: Offset, _ byteCount: Int
-    ) throws(ReplicaError) -> Records? {
+    func read(
+        _ committed: CommittedLog, _ replica: any ReadableReplica, _ offset: Offset, _ byteCount: Int
+    ) throws(ReplicaError) -> RemoteRecords? {
+        let source = Source(partition: replica.partition, log: committed, end: replica.log.logStartOffset)
         let manifest = source.log.manifest
         for number in manifest.index(containing: offset)..<manifest.endIndex {
             let segment = manifest[number]
@@ -105,7 +71,7 @@ final class RemoteReads {
             if nextOffset >= min(index.chunks[place].endOffset, source.end) {
                 cache.chunks.withLock { $0.markSpent(key) }
             }
-            return Records(
+            return RemoteRecords(
                 slice: LogSlice(
                     chunk.file, positions,
                     offsets: chunk.table.firstOffset(ofBatchWith: offset)..<nextOffset),
@@ -116,7 +82,7 @@ final class RemoteReads {
     }
 
     /// No uploaded record follows the offset, so the next one is the first of the local log.
-    private func readAfterGap(_ log: PartitionLog, _ byteCount: Int) throws(ReplicaError) -> Records? {
+    private func readAfterGap(_ log: PartitionLog, _ byteCount: Int) throws(ReplicaError) -> RemoteRecords? {
         let (start, access) = (log.logStartOffset, core.coldReads.access)
         do throws(LogError) {
             let slice = try log.read(
@@ -124,7 +90,7 @@ final class RemoteReads {
             ).slice
             let aborted = try log.abortedTransactions(
                 from: start, upTo: slice?.nextOffset ?? start, access: access)
-            return Records(slice: slice, abortedTransactions: aborted)
+            return RemoteRecords(slice: slice, abortedTransactions: aborted)
         } catch {
             guard case .notInMemory(let read) = error else { throw .log(log.partition, error) }
             core.coldReads.load(read) { _ in }
@@ -260,7 +226,7 @@ final class RemoteReads {
 
     // MARK: Waiting
 
-    private func wait(_ reader: AnyObject, _ wake: @escaping () -> Void) {
+    func wait(_ reader: AnyObject, _ wake: @escaping () -> Void) {
         if waiterIDs.insert(ObjectIdentifier(reader)).inserted { waiters.append(wake) }
         if isRetryDue { return }
         isRetryDue = true

@@ -168,3 +168,8 @@ final class RemoteStorage: ServiceThreads {
 
     func finishAfterLanes() { for pool in pools { pool.finish() } }
 }
+
+extension BrokerLanes {
+    /// Nil without tiered storage.
+    var remoteStorage: RemoteStorage? { resources.lazy.compactMap { $0 as? RemoteStorage }.first }
+}

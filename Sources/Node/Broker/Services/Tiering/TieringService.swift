@@ -33,6 +33,16 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
     /// Thousands of partitions must not crowd out the other commands for the controller.
     private static let runningCommitLimit = 4
 
+    static let apis = CommitRemoteLog.served
+
+    static func openResource(_ configuration: BrokerConfiguration, logger: Logger) throws(BrokerStartError)
+        -> (any Sendable)?
+    {
+        try RemoteStorage.open(configuration, logger: logger)
+    }
+
+    static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { TieringMetrics(of: node) }
+
     init?(_ broker: BrokerLane) {
         guard let storage = broker.siblings.remoteStorage else { return nil }
         self.broker = broker
@@ -40,6 +50,8 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         core = broker.core
         reads = RemoteReads(broker, storage)
         describer = BucketDescriber(broker.core, storage)
+        broker.hooks.bucket = self
+        if broker.index == 0, storage.hasPassedCheck { ProvenStore(core.configuration).record() }
     }
 
     var threads: (any ServiceThreads)? { storage }
@@ -126,9 +138,6 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
 
     // MARK: Damage
 
-    /// Checks the objects that this lane is responsible for, one partition at a time. It writes those again
-    /// that have a good copy, and health reports the others.
-    /// - Parameter then: called on this lane, unless the lane ends first.
     func verifyBucket(then: @escaping () -> Void) {
         describer.verify(broker.service(GroupService.self), describesTopics: isInCharge) { [self] in
             verifyPartitions(Array(verifiers.keys)[...], then: then)
@@ -145,19 +154,6 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
             verifier.scrub { [self] in
                 if let leader = leaders[partition] { leader.verifyManifest(then: next) } else { next() }
             }
-        }
-    }
-
-    /// Downloads verified batches, from the one that contains or follows `offset` to the end of its chunk.
-    /// - Parameter then: called in a later turn of this lane; with nil if the bucket does not have them, or
-    ///   cannot be read.
-    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping ([UInt8]?) -> Void) {
-        let committed = CommittedLog(partition, core.metadata)
-        storage.run(.reads, for: core.lane) { storage -> [UInt8]? in
-            guard let committed, committed.manifest.phase == .live else { return nil }
-            return try storage.reader.batches(from: offset, in: committed.manifest, committed.keys)
-        } then: { result in
-            then(try? result.get())
         }
     }
 
@@ -194,7 +190,6 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         }
     }
 
-    /// Begins to delete records of a partition that this lane leads, in both tiers.
     func deleteRecords(of partition: TopicPartition, before offset: Offset) {
         leaders[partition]?.deleteRecords(before: offset)
     }

@@ -19,6 +19,8 @@ struct APITraits: OptionSet, Sendable {
     static let inEnvelopes = APITraits(rawValue: 1 << 4)
     /// May name keystores of this node, which `KeystoreChange` tries before the controller gets the request.
     static let namesKeystores = APITraits(rawValue: 1 << 5)
+    /// Named in ApiVersions even if its service has no instance, because the controller answers it.
+    static let alwaysListed = APITraits(rawValue: 1 << 6)
 }
 
 /// An API that the broker serves. Everything that depends on the API of a request is declared here, so a new
@@ -71,18 +73,6 @@ final class ServedAPI: Sendable {
 
 /// The APIs that a node serves.
 final class APITable: Sendable {
-    /// Those that belong to no service. Each file in Handlers has the entries of one family.
-    static let core: [ServedAPI] =
-        APIVersionsHandler.served + MetadataHandler.served + ProduceHandler.served + FetchHandler.served
-        + ElectionHandler.served + ReassignmentHandlers.served + ReplicaStateHandlers.served
-        + ClusterHandlers.served + VoterHandlers.served + BalanceHandlers.served + ScrubHandler.served
-        + OffsetHandlers.served + ProducerIDHandler.served + CoordinatorHandler.served
-        + TopicHandlers.served + ConfigurationHandlers.served + DescriptionHandlers.served
-        + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served
-        + QuorumHandler.served + QuorumMemberHandlers.served + CommitRemoteLog.served
-        + MembershipHandlers.served + ControllerRegistrationHandlers.served + EnvelopeHandler.served
-        + DelegationTokenHandlers.served + CredentialHandlers.served + AccessControlHandlers.served
-
     /// What ApiVersions names, in the order of the keys.
     let listedVersions: [APIVersionsResponse.APIVersion]
     private let byKey: [ServedAPI?]

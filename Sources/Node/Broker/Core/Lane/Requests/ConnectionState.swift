@@ -17,7 +17,8 @@ final class ConnectionState {
     var lacksLeadersSince: UInt64?
     /// The client library, as ApiVersions names it.
     var software: (name: String, version: String)?
-    var clientInstance: ClientInstance?
+    /// What the telemetry service knows about the client.
+    var clientInstance: AnyObject?
     var producerWindow = ProducerWindow()
     /// Nil on listeners without SASL.
     let authentication: ConnectionAuthentication?

@@ -30,7 +30,7 @@ struct LeaderHints {
     }
 
     /// The addresses of the leaders given so far, for the listener of the request.
-    var endpoints: [MetadataHandler.ReachableBroker] {
-        leaders.isEmpty ? [] : MetadataHandler.endpoints(context).filter { leaders.contains($0.id) }
+    var endpoints: [ReachableBroker] {
+        leaders.isEmpty ? [] : context.reachableBrokers().filter { leaders.contains($0.id) }
     }
 }

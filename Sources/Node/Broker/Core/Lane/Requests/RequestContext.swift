@@ -29,12 +29,12 @@ final class RequestContext: @unchecked Sendable {
     /// The header of the Envelope in which another node has forwarded the request.
     private let envelope: RequestHeader?
     /// Nil unless the request is traced.
-    let span: RequestSpan?
+    let span: (any TracedRequest)?
 
     init(
         broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
         byteCount: Int, arrival: UInt64? = nil, producePause: Int64 = 0, envelope: RequestHeader? = nil,
-        span: RequestSpan? = nil
+        span: (any TracedRequest)? = nil
     ) {
         self.arrival = arrival ?? broker.core.lane.now
         self.broker = broker
@@ -52,7 +52,7 @@ final class RequestContext: @unchecked Sendable {
     @inline(__always)
     static func make(
         broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
-        byteCount: Int, span: RequestSpan?
+        byteCount: Int, span: (any TracedRequest)?
     ) -> RequestContext {
         guard span == nil, var context = broker.memory.contexts.popLast(), isKnownUniquelyReferenced(&context)
         else {
@@ -86,8 +86,6 @@ final class RequestContext: @unchecked Sendable {
     var version: Int16 { header.apiVersion }
     var connection: Connection { ticket.connection }
     var core: LaneCore { broker.core }
-    var groups: GroupClient { GroupClient(broker: broker) }
-    var transactions: TransactionClient { TransactionClient(broker: broker) }
 
     /// Has this node's controller decide a command for the request, see `ControllerAccess.submit`.
     func submit<Command: ControllerCommand>(

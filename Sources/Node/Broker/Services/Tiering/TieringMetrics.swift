@@ -9,52 +9,12 @@ internal import RemoteLog
 internal import Replication
 internal import Transport
 
-extension RemoteLogReport {
-    /// Nil unless the log is tiered, and this lane leads it.
-    init?(_ log: PartitionLog, _ core: LaneCore) {
-        guard log.isTiered, core.replicas.role(of: log.partition) == .leader else { return nil }
-        let manifest = CommittedLog(log.partition, core.metadata)?.manifest ?? RemoteManifest()
-        let tail = log.tail(core.coldReads.access)
-        self.init()
-        byteCount = manifest.byteCount
-        segmentCount = Int64(manifest.count)
-        startOffset = log.earliestOffset
-        localStartOffset = log.logStartOffset
-        endOffset = tail.startOffset
-        tailByteCount = tail.byteCount
-        if tail.closed.isEmpty
-            || TieringRules.isFrozen(core.metadata.configurations[.topic(log.partition.topic)])
-        {
-            return
-        }
-        lagByteCount = tail.byteCount - tail.active.byteCount
-        // A segment is closed when the next one is created.
-        let closed = (tail.closed.dropFirst().first ?? tail.active).createdMilliseconds
-        lagMilliseconds = max(core.lane.timeSource.wallClockMilliseconds().subtractingSaturated(closed), 0)
-    }
-}
-
-extension RemoteStorageReport {
-    /// Nil if neither the broker nor its cluster has tiered storage.
-    init?(of lane: BrokerLane) {
-        if let storage = lane.siblings.remoteStorage {
-            self = storage.report(now: lane.core.monotonicTime)
-            return
-        }
-        if lane.core.metadata.remoteLogs.folders.isEmpty { return nil }
-        self.init()
-        failure = "the cluster has tiered topics, but this broker has no dmq.remote.storage.url; set it"
-        failureMilliseconds = lane.core.lane.timeSource.wallClockMilliseconds().subtractingSaturated(
-            lane.core.metrics.startTime)
-    }
-}
-
 /// What one lane contributes to the metrics of tiered storage.
-struct RemoteFigures: Sendable {
+private struct RemoteFigures: Sendable {
     /// Of the partitions that it leads, each with the number of its topic.
-    private var logs: [(topic: Int, report: RemoteLogReport)] = []
+    var logs: [(topic: Int, report: RemoteLogReport)] = []
     /// From the first lane.
-    private var node: (report: RemoteStorageReport, statistics: ObjectStoreStatistics)?
+    var node: (report: RemoteStorageReport, statistics: ObjectStoreStatistics)?
 
     init(_ lane: BrokerLane) {
         guard let storage = lane.siblings.remoteStorage else { return }
@@ -65,9 +25,20 @@ struct RemoteFigures: Sendable {
         }
         if lane.index == 0 { node = (storage.report(now: lane.core.monotonicTime), storage.store.statistics) }
     }
+}
 
-    /// The families have samples only on a broker with tiered storage.
-    static func write(_ lanes: [RemoteFigures], topics names: [String?], to writer: inout some MetricWriter) {
+/// The families have samples only on a broker with tiered storage.
+struct TieringMetrics: ServiceMetrics {
+    private let lanes: [RemoteFigures]
+    /// By `TopicNumbers`.
+    private let names: [String?]
+
+    init(of node: BrokerLanes) {
+        lanes = node.remoteStorage == nil ? [] : node.gatherAndWait { RemoteFigures($0) } ?? []
+        names = node.topicNumbers.names
+    }
+
+    func write(to writer: inout some MetricWriter) {
         var topics: [Int: [RemoteLogReport]] = [:]
         for (topic, report) in lanes.flatMap(\.logs)
         where names.indices.contains(topic) && names[topic] != nil {

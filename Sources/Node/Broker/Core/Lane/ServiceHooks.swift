@@ -1,0 +1,84 @@
+internal import KafkaProtocol
+internal import RecordFormat
+internal import Replication
+internal import SystemIO
+internal import Transport
+
+/// What the core and other services can ask of the services of a lane, without knowing them. A service enters
+/// itself in its `init`, so an entry is nil while its service is switched off.
+struct ServiceHooks {
+    var bucket: (any BucketHook)?
+    var queues: (any QueueHook)?
+    var history: (any HistoryHook)?
+    var tracer: (any RequestTracer)?
+    /// On the first lane. Any thread may call it.
+    var droppedAuditLineCount: (() -> Int)?
+}
+
+/// The records of tiered topics in the bucket.
+protocol BucketHook: AnyObject {
+    var report: RemoteStorageReport { get }
+    var damage: [ScrubResponse.Damage] { get }
+
+    /// See `BrokerLane.readRemote`.
+    func read(
+        _ committed: CommittedLog, of replica: any ReadableReplica, from offset: Offset, maximumByteCount: Int
+    ) throws(ReplicaError) -> RemoteRecords?
+
+    /// Calls `wake` once for `reader` when another read may succeed.
+    func wait(_ reader: AnyObject, _ wake: @escaping () -> Void)
+
+    /// See `BrokerLane.searchRemote`. At least one part has a search.
+    func search(_ parts: [RemoteSearch.Part], timeout: Int32, then: @escaping ([RemoteSearch.Answer]) -> Void)
+
+    /// Begins to delete records of a partition that this lane leads, in both tiers.
+    func deleteRecords(of partition: TopicPartition, before offset: Offset)
+
+    /// Downloads verified batches, from the one that contains or follows `offset` to the end of its chunk.
+    /// - Parameter then: called in a later turn of this lane; with nil if the bucket does not have them, or
+    ///   cannot be read.
+    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping ([UInt8]?) -> Void)
+
+    /// Checks the objects that this lane is responsible for, one partition at a time. It writes those again
+    /// that have a good copy, and health reports the others.
+    /// - Parameter then: called on this lane, unless the lane ends first.
+    func verifyBucket(then: @escaping () -> Void)
+}
+
+/// The part of requests about groups that concerns queues.
+protocol QueueHook: AnyObject {
+    /// Closes the sessions that a connection has opened, and releases their records.
+    func connectionClosed(_ number: Int)
+
+    /// The first step of DeleteGroups: a share group must outlive its state, or that could never be found
+    /// again. Other types of groups pass without an error.
+    func deleteState(of group: String, _ context: RequestContext, done: @escaping (ErrorCode) -> Void)
+
+    /// Responds with the first problem of each share group.
+    func addProblems(to response: ListGroupsResponse, _ context: RequestContext)
+
+    /// Gives a share group the start offsets that it has at a mirror's source.
+    func storeMirrored(_ group: MirrorProgressRequest.Group, _ done: @escaping (ErrorCode) -> Void)
+}
+
+/// The last hour of a broker, for the charts of the console.
+protocol HistoryHook: AnyObject {
+    func beginRecording()
+
+    /// Nil if the request does not ask for the history, or none is recorded.
+    func response(to request: DescribeClusterRequest, _ context: RequestContext) -> DescribeClusterResponse?
+}
+
+/// Samples requests for traces.
+protocol RequestTracer: AnyObject {
+    func beginSpan(for caller: Caller) -> (any TracedRequest)?
+}
+
+/// Collects the facts about a sampled request.
+protocol TracedRequest: AnyObject {
+    func noteTopic(_ name: String)
+    func noteErrors(_ codes: [ErrorCode])
+    func noteProduced(_ request: FlatProduceRequest, _ frame: BufferSlice)
+    func noteFetched(_ regions: [FileRegion])
+    func end(_ context: RequestContext)
+}

@@ -1,0 +1,43 @@
+internal import RecordFormat
+internal import Replication
+internal import SystemIO
+
+/// How a produce request appends, whatever the partition.
+struct ProduceOptions: Sendable {
+    var acks = RequiredAcks.all
+    var version: Int16 = 0
+    var timeoutMilliseconds: Int64 = 0
+    /// Of a producer with transactions; empty otherwise.
+    var transactionalID = ""
+    /// Whether the request is large, and its producer goes on without waiting for a sync.
+    var isStreamed = false
+}
+
+/// A batch of a produce request, on its way to its partition, and what became of it.
+struct ProducePart: Sendable {
+    /// Its place in the request, all topics counted through.
+    let number: Int
+    let partition: TopicPartition
+    let topicID: TopicID
+    /// Nil where the request had null, and once they were taken.
+    private var records: BufferSlice?
+    private(set) var answer = ProduceAnswer()
+    /// Whether there is an answer; it may still be lost while the part waits.
+    private(set) var isAnswered = false
+    /// Appended and not acknowledged yet.
+    var isWaiting = false
+
+    init(number: Int, partition: TopicPartition, topicID: TopicID, records: BufferSlice?) {
+        self.number = number
+        self.partition = partition
+        self.topicID = topicID
+        self.records = records
+    }
+
+    mutating func takeRecords() -> BufferSlice? { records.take() }
+
+    mutating func setAnswer(_ answer: ProduceAnswer) {
+        self.answer = answer
+        isAnswered = true
+    }
+}

@@ -1,0 +1,12 @@
+extension APITable {
+    /// Those that belong to no service. Each file in Handlers has the entries of one family.
+    static let core: [ServedAPI] =
+        APIVersionsHandler.served + MetadataHandler.served + ElectionHandler.served
+        + ReassignmentHandlers.served + ReplicaStateHandlers.served + ClusterHandlers.served
+        + VoterHandlers.served + OffsetHandlers.served + ProducerIDHandler.served + CoordinatorHandler.served
+        + TopicHandlers.served + ConfigurationHandlers.served + DescriptionHandlers.served
+        + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served
+        + QuorumHandler.served + QuorumMemberHandlers.served + MembershipHandlers.served
+        + ControllerRegistrationHandlers.served + EnvelopeHandler.served + DelegationTokenHandlers.served
+        + CredentialHandlers.served + AccessControlHandlers.served
+}
