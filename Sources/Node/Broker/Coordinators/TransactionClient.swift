@@ -1,3 +1,4 @@
+internal import Base
 internal import Coordinators
 internal import KafkaProtocol
 internal import RecordFormat
@@ -61,16 +62,15 @@ struct TransactionClient {
         let timeout = Int64(core.settings[BrokerSettings.transactionMarkerWaitMilliseconds])
         ask(
             about: what, adds: adds, until: core.lane.moment(afterMilliseconds: timeout),
-            pause: Self.firstPauseMilliseconds, done: done)
+            failureCount: 0, done: done)
     }
 
-    /// Each pause is twice the one before.
-    private static let firstPauseMilliseconds: Int64 = 2
+    private static let backoff = Backoff(first: 2)
 
     /// Another broker answers CONCURRENT_TRANSACTIONS at once instead of waiting for the markers of the
     /// transaction before, because answers to other producers would wait behind that one: it is asked again.
     private func ask(
-        about what: TransactionPartitions, adds: Bool, until deadline: UInt64, pause: Int64,
+        about what: TransactionPartitions, adds: Bool, until deadline: UInt64, failureCount: Int,
         done: @escaping ([ErrorCode]) -> Void
     ) {
         guard let coordinator = partition(of: what.transactionalID),
@@ -84,8 +84,8 @@ struct TransactionClient {
             guard adds, codes.first == .concurrentTransactions, core.lane.now < deadline else {
                 return done(codes)
             }
-            core.lane.schedule(afterMilliseconds: pause) {
-                ask(about: what, adds: adds, until: deadline, pause: 2 * pause, done: done)
+            core.lane.schedule(afterMilliseconds: Self.backoff.pause(after: failureCount)) {
+                ask(about: what, adds: adds, until: deadline, failureCount: failureCount + 1, done: done)
             }
         }
     }

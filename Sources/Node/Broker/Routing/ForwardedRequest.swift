@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import RaftController
 internal import RecordFormat
@@ -13,10 +14,8 @@ final class ForwardedRequest: @unchecked Sendable {
     private let envelope: EnvelopeRequest
     private let serveHere: @Sendable () -> Void
     private var deadline: UInt64 = 0
-    private var pause = firstPause
+    private var backoff = Backoff(first: 20, longest: 320)
 
-    private static let firstPause: Int64 = 20
-    private static let longestPause: Int64 = 320
     /// How long an active controller is looked for. An election takes less than a second.
     private static let searchMilliseconds: Int64 = 5_000
 
@@ -67,8 +66,7 @@ final class ForwardedRequest: @unchecked Sendable {
     private func retry(_ host: ControllerHost) {
         let lane = host.core.lane
         if lane.now >= deadline { return giveUp() }
-        lane.schedule(afterMilliseconds: pause) { [self] in attempt(host) }
-        pause = min(2 * pause, Self.longestPause)
+        lane.schedule(afterMilliseconds: backoff.next()) { [self] in attempt(host) }
     }
 
     /// The client has chosen its version under another controller. As with Kafka's brokers, it learns the

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Decides when a frame may begin.
 ///
 /// A network volume works on several writes at once, so a record need not wait for the running one. Other
@@ -16,7 +18,7 @@ struct FramePacer {
     private var credit = FramePacer.firstCredit
     /// The single frames that must pass before the next attempt to overlap.
     private var pauseCount = 0
-    private var nextPauseCount = FramePacer.pauseCounts.lowerBound
+    private var pauses = Backoff(first: 16, longest: 2048)
     private let shortestGap: UInt64
 
     /// The most frames in flight. A record then waits a quarter of a write, at most, before its own begins.
@@ -25,8 +27,6 @@ struct FramePacer {
     private static let largestRestFactor = 4
     private static let firstCredit = 3
     private static let largestCredit = 24
-    /// Each failed attempt doubles the pause.
-    private static let pauseCounts = 16...2048
 
     /// - Parameter shortestGap: see `JournalOptions.overlapNanoseconds`.
     init(shortestGap: UInt64) { self.shortestGap = shortestGap }
@@ -54,9 +54,8 @@ struct FramePacer {
         }
         guard pauseCount == 0 else { return }
         credit = min(credit + (4 * time <= 5 * usualTime ? 1 : -2), Self.largestCredit)
-        if credit == Self.largestCredit { nextPauseCount = Self.pauseCounts.lowerBound }
+        if credit == Self.largestCredit { pauses.reset() }
         guard credit < 0 else { return }
-        (credit, pauseCount) = (Self.firstCredit, nextPauseCount)
-        nextPauseCount = min(2 * nextPauseCount, Self.pauseCounts.upperBound)
+        (credit, pauseCount) = (Self.firstCredit, Int(pauses.next()))
     }
 }

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import NodeLinks
 internal import RaftController
@@ -12,11 +13,8 @@ final class ControllerCall<Command: BrokerCommand> {
     private let command: Command
     private let deadline: UInt64
     private let completion: (Result<Command.Outcome, CommandRefusal>) -> Void
-    private var pause = firstPause
+    private var backoff = Backoff(first: 20, longest: 320)
 
-    /// In milliseconds: an election takes some hundred.
-    private static var firstPause: Int64 { 20 }
-    private static var longestPause: Int64 { 320 }
     /// For the answer of another node.
     private static var answerMilliseconds: Int64 { 5_000 }
 
@@ -126,7 +124,6 @@ final class ControllerCall<Command: BrokerCommand> {
         guard case .failure(let refusal) = result, refusal.isAboutLeadership,
             !host.controller.isOnlyVoter, lane.now < deadline
         else { return completion(result) }
-        lane.schedule(afterMilliseconds: pause) { [self] in attempt() }
-        pause = min(2 * pause, Self.longestPause)
+        lane.schedule(afterMilliseconds: backoff.next()) { [self] in attempt() }
     }
 }

@@ -43,14 +43,12 @@ final class PartitionWriter: @unchecked Sendable {
     private var queue = Backlog<QueuedRecord>()
     private var producer: Producer?
     private var batch: Batch?
-    private var pauseMilliseconds = firstPauseMilliseconds
+    private var backoff = Backoff(first: 10, longest: 1_000)
     /// Whether an attempt is under way or scheduled.
     private(set) var isBusy = false
 
     /// Keeps the time short that a lane spends on one batch.
     private static let batchByteCount = 256 << 10
-    private static let firstPauseMilliseconds: Int64 = 10
-    private static let longestPauseMilliseconds: Int64 = 1_000
 
     init(_ partition: TopicPartition, _ broker: BrokerLane) {
         self.partition = partition
@@ -97,7 +95,7 @@ final class PartitionWriter: @unchecked Sendable {
 
     private func acknowledge(_ batch: Batch, at baseOffset: Offset) {
         self.batch = nil
-        pauseMilliseconds = Self.firstPauseMilliseconds
+        backoff.reset()
         if let sequence = producer?.nextSequence {
             producer?.nextSequence = sequence.advanced(by: Int32(batch.recordCount))
         }
@@ -110,8 +108,7 @@ final class PartitionWriter: @unchecked Sendable {
     private func retry(after code: ErrorCode) {
         if isFirstOverdue { abandonBatch(.timedOut(code)) }
         while isFirstOverdue { queue.removeFirst()?.done(.failure(.timedOut(code))) }
-        core.lane.schedule(afterMilliseconds: pauseMilliseconds) { [self] in attempt() }
-        pauseMilliseconds = min(2 * pauseMilliseconds, Self.longestPauseMilliseconds)
+        core.lane.schedule(afterMilliseconds: backoff.next()) { [self] in attempt() }
     }
 
     private var isFirstOverdue: Bool { queue.first.map { $0.deadline <= core.lane.now } ?? false }

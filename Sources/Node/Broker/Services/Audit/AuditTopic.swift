@@ -29,13 +29,11 @@ final class AuditTopic: LaneService, LogSink, @unchecked Sendable {
     /// False before the lane has metadata, and on a node without the role broker, which gets no producer ID.
     private var mayWrite = false
     private var isCreating = false
-    private var pauseMilliseconds = firstPauseMilliseconds
+    /// Between attempts to create the topic.
+    private var backoff = Backoff(first: 500, longest: 60_000)
 
     private static let heldLineCount = 1_000
     private static let bufferByteCount = 4 << 20
-    /// Between attempts to create the topic. Each pause is twice the one before.
-    private static let firstPauseMilliseconds: Int64 = 500
-    private static let longestPauseMilliseconds: Int64 = 60_000
 
     init?(_ broker: BrokerLane) {
         guard broker.index == 0, let name = broker.core.settings[BrokerSettings.auditTopic] else {
@@ -113,11 +111,10 @@ final class AuditTopic: LaneService, LogSink, @unchecked Sendable {
                     .warn, "audit log not written to its topic",
                     [LogField("topic", name), LogField("reason", refusal.message)])
             }
-            core.lane.schedule(afterMilliseconds: pauseMilliseconds) { [self] in
+            core.lane.schedule(afterMilliseconds: backoff.next()) { [self] in
                 isCreating = false
                 writeHeldLines()
             }
-            pauseMilliseconds = min(2 * pauseMilliseconds, Self.longestPauseMilliseconds)
         }
     }
 }

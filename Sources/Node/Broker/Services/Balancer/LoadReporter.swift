@@ -38,7 +38,7 @@ final class LoadReporter {
     private var isAsking = false
     private var hasNews = false
     private var timer: TimerID?
-    private var pauseMilliseconds = firstPause
+    private var backoff = Backoff(first: firstPause, longest: 10_000)
     private var lastReport: UInt64 = 0
 
     /// An idle broker reports this often, for its free space and to get its moves.
@@ -48,7 +48,6 @@ final class LoadReporter {
     /// Lanes measure at the same moments. This collects them into one report.
     private static let lingerMilliseconds: Int64 = 20
     private static let firstPause: Int64 = 100
-    private static let longestPause: Int64 = 10_000
     private static let answerMilliseconds: Int64 = 10_000
 
     init(_ core: LaneCore, _ host: ControllerHost) {
@@ -97,7 +96,7 @@ final class LoadReporter {
     /// Another controller may be active.
     func controllerFound() {
         mustResend = true
-        pauseMilliseconds = Self.firstPause
+        backoff.reset()
         cancelTimer()
         send(afterMilliseconds: Self.firstPause)
     }
@@ -154,8 +153,7 @@ final class LoadReporter {
 
     private func retry() {
         mustResend = true
-        send(afterMilliseconds: pauseMilliseconds)
-        pauseMilliseconds = min(2 * pauseMilliseconds, Self.longestPause)
+        send(afterMilliseconds: backoff.next())
     }
 
     private func takeReport() -> ReportLoadRequest {
@@ -203,7 +201,7 @@ final class LoadReporter {
             core.logger.log(.debug, "load not reported", [LogField("error", response.errorCode)])
             return retry()
         }
-        pauseMilliseconds = Self.firstPause
+        backoff.reset()
         throttleCopies(to: response.copyBytesPerSecond < 0 ? nil : response.copyBytesPerSecond)
         for move in response.moves { carryOut(move) }
         if !response.moves.isEmpty {

@@ -15,7 +15,7 @@ struct ShareStateClient {
     let key: SharePartitionKey
 
     private static let topic = InternalTopic.shareGroupState.name
-    private static let pauseMilliseconds: ClosedRange<Int64> = 5...200
+    private static let backoff = Backoff(first: 5, longest: 200)
 
     private var core: LaneCore { broker.core }
     private var timeoutMilliseconds: Int64 { Int64(core.settings[BrokerSettings.shareWriteMilliseconds]) }
@@ -27,7 +27,7 @@ struct ShareStateClient {
     /// - Parameter done: called once, later, on this lane.
     func ask(_ operation: ShareStateOperation, done: @escaping Reply) {
         let deadline = core.lane.moment(afterMilliseconds: timeoutMilliseconds)
-        ask(operation, until: deadline, pause: Self.pauseMilliseconds.lowerBound, done)
+        ask(operation, until: deadline, failureCount: 0, done)
     }
 
     /// Reads all pages of the state.
@@ -60,17 +60,15 @@ struct ShareStateClient {
     }
 
     private func ask(
-        _ operation: ShareStateOperation, until deadline: UInt64, pause: Int64, _ done: @escaping Reply
+        _ operation: ShareStateOperation, until deadline: UInt64, failureCount: Int, _ done: @escaping Reply
     ) {
         attempt(operation) { response in
             guard response.code.isRetriable, response.code != .fencedLeaderEpoch else {
                 return core.lane.soon { done(response) }
             }
-            core.lane.schedule(afterMilliseconds: pause) {
+            core.lane.schedule(afterMilliseconds: Self.backoff.pause(after: failureCount)) {
                 if core.lane.now >= deadline { return done(ShareStateResponse(.coordinatorNotAvailable)) }
-                ask(
-                    operation, until: deadline, pause: min(2 * pause, Self.pauseMilliseconds.upperBound), done
-                )
+                ask(operation, until: deadline, failureCount: failureCount + 1, done)
             }
         }
     }
