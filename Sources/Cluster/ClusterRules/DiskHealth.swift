@@ -1,3 +1,5 @@
+internal import Base
+
 /// Decides whether a log directory is slow or hanging, and when it is well again.
 ///
 /// A long sync of a log proves nothing: it may have gigabytes to write. So an overdue request only starts a
@@ -133,9 +135,7 @@ public struct DiskHealth: Sendable {
 public struct ResignationPace: Sendable {
     private let firstPause: Duration
     private var notBefore: Duration?
-    private var count = 0
-
-    private static let maximumDoublingCount = 6
+    private var factors = Backoff(first: 1, longest: 64)
 
     /// - Parameter firstPause: between the first two resignations.
     public init(firstPause: Duration) { self.firstPause = firstPause }
@@ -143,9 +143,7 @@ public struct ResignationPace: Sendable {
     /// Whether to resign now. If so, the next pause begins.
     public mutating func takeTurn(now: Duration) -> Bool {
         if let notBefore, now < notBefore { return false }
-        let factor: Int = 1 << count
-        notBefore = now + firstPause * factor
-        count = min(count + 1, Self.maximumDoublingCount)
+        notBefore = now + firstPause * factors.next()
         return true
     }
 

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Settings of all replicas of a lane. They may be exchanged at any time.
 public struct ReplicationSettings: Sendable, Equatable {
     /// `replica.lag.time.max.ms`: a follower that has not caught up with the leader for so long leaves the
@@ -12,10 +14,10 @@ public struct ReplicationSettings: Sendable, Equatable {
 
     public init() {}
 
-    private static let firstFetchBackoff: Duration = .milliseconds(10)
+    private static let fetchPauses = Backoff(first: 10)
 
     /// The pause after a fetch that has failed, after `failureCount` others in a row.
     func fetchBackoff(after failureCount: Int) -> Duration {
-        min(fetchBackoff, Self.firstFetchBackoff * (1 << min(failureCount, 20)))
+        min(fetchBackoff, .milliseconds(Self.fetchPauses.pause(after: failureCount)))
     }
 }

@@ -16,8 +16,8 @@ public struct QueueRules: Equatable, Sendable {
     /// The pause after a failed attempt. Up to a fifth is added at random, so that records which have failed
     /// together do not all return together.
     func backoff(after deliveryCount: Int16, _ random: inout SeededGenerator) -> Int64 {
-        let doubled = backoff.multipliedSaturated(by: 1 << Int64(min(deliveryCount - 1, 62)))
-        let pause = max(0, min(doubled, max(backoff, maximumBackoff)))
+        let pause = max(
+            0, Backoff(first: backoff, longest: maximumBackoff).pause(after: Int(deliveryCount) - 1))
         return pause.addingSaturated(Int64.random(in: 0...pause / 5, using: &random))
     }
 

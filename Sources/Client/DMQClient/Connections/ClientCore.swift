@@ -187,7 +187,7 @@ final class ClientCore: @unchecked Sendable {
     /// time-outs double with each attempt, because all brokers may be slow.
     func attemptLimits(_ number: Int) -> (milliseconds: Int64, connectMilliseconds: Int64)? {
         if max(bootstrap.count, metadata.brokers.count) < 2 { return nil }
-        let milliseconds = configuration.unavailableMilliseconds << min(number, 16)
+        let milliseconds = Backoff(first: configuration.unavailableMilliseconds).pause(after: number)
         return (milliseconds, milliseconds / 3)
     }
 

@@ -1,3 +1,4 @@
+internal import Base
 public import ClusterMetadata
 
 /// Detects a dead broker quickly, so that it is fenced without waiting for its session time-out. When a
@@ -68,7 +69,7 @@ public struct BrokerLossCheck {
             probes[brokerID] = nil
             return .fence(brokerID: brokerID, brokerEpoch: brokerEpoch)
         case .closed where probe.count < Self.maximumProbeCount:
-            let pause = Self.firstPauseMilliseconds << Int64(probe.count - 1)
+            let pause = Backoff(first: Self.firstPauseMilliseconds).pause(after: probe.count - 1)
             probe.count += 1
             probes[brokerID] = probe
             return .probe(brokerID: brokerID, brokerEpoch: brokerEpoch, afterMilliseconds: pause)

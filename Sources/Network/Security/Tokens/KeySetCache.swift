@@ -59,9 +59,8 @@ public final class KeySetCache: Sendable {
     }
 
     private func pause(_ state: State) -> Int64 {
-        let (shortest, longest) = (pauseMilliseconds.lowerBound, pauseMilliseconds.upperBound)
-        return state.fruitlessCount < 32
-            ? min(shortest.multipliedSaturated(by: 1 << state.fruitlessCount), longest) : longest
+        Backoff(first: pauseMilliseconds.lowerBound, longest: pauseMilliseconds.upperBound)
+            .pause(after: state.fruitlessCount)
     }
 
     /// Loads the keys, unless that was done since the demand was found. Waits: not for lanes.

@@ -29,8 +29,7 @@ final class S3Client: Sendable {
     private let uploadHeaders: [String: String]
     private let clock = SystemClock()
 
-    /// The pause before the first retry, and the limit for its doublings.
-    private static let pauseMilliseconds: ClosedRange<UInt64> = 100...5000
+    private static let backoff = Backoff(first: 100, longest: 5000)
     /// A command repeats a throttled request so many times as often: for about a minute by default.
     private static let throttledRetryFactor = 5
 
@@ -70,8 +69,7 @@ final class S3Client: Sendable {
                     throw ObjectStoreError(error.kind, "\(request.operation.rawValue) \(subject): \(error)")
                 }
             }
-            let pause = min(
-                Self.pauseMilliseconds.lowerBound << min(failureCount, 16), Self.pauseMilliseconds.upperBound)
+            let pause = UInt64(Self.backoff.pause(after: failureCount))
             // Requests that failed together are not to return together.
             activity.wait(milliseconds: max(pause / 2, throttle ?? 0) + SystemRandom.seed() % pause)
             failureCount += 1
