@@ -27,6 +27,7 @@ struct AdminCoordinatorTests {
             try await Admin(client).deleteGroup("g")
             let transaction = try await Admin(client).describeTransaction("x")
             #expect(transaction.state == "Ongoing")
+            #expect(transaction.coordinator == 2)
         }
         #expect(hasFailed.withLock { $0 })
     }

@@ -136,4 +136,6 @@ public struct Answer<Body: ResponseMessage> {
     public let version: Int16
     /// Name of the node for messages.
     public let node: String
+    /// The ID of that node. A caller that chooses among nodes sets it.
+    public var nodeID: Int32?
 }

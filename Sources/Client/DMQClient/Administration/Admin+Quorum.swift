@@ -176,10 +176,11 @@ extension Admin {
     }
 
     static func failure(
-        _ api: APIKey, _ broker: String, _ subject: String, _ code: ErrorCode, _ message: String?
+        _ api: APIKey, _ broker: String, _ subject: @autoclosure () -> String, _ code: ErrorCode,
+        _ message: String?
     ) -> ClientError? {
         if code == .none { return nil }
-        return .refused(broker: broker, api: api, subject: subject, code: code, message: message)
+        return .refused(broker: broker, api: api, subject: subject(), code: code, message: message)
     }
 }
 

@@ -74,17 +74,16 @@ extension Admin {
 
     /// Describes a transactional ID and its transaction.
     public func describeTransaction(_ id: String) async throws(ClientError) -> TransactionDescription {
-        let node = try await coordinator(of: .transaction(id))
-        return try await ask(
+        try await exchange(
             DescribeTransactionsRequest(transactionalIDs: [id]),
-            to: .coordinator(of: .transaction(id), asking: preferredBroker),
+            with: .coordinator(of: .transaction(id), asking: preferredBroker),
             refusal: { response, broker in
                 Self.failure(
                     .describeTransactions, broker, "transactional ID \(id)",
                     response.transactionStates.first?.errorCode ?? .unknownServerError, nil)
             },
-            { response, _ in
-                let state = response.transactionStates.first
+            { answer in
+                let state = answer.body.transactionStates.first
                 return TransactionDescription(
                     id: id, state: state?.transactionState ?? "", producerID: state?.producerID ?? .none,
                     producerEpoch: state?.producerEpoch ?? .none,
@@ -94,7 +93,7 @@ extension Admin {
                     },
                     partitions: (state?.topics ?? []).flatMap { topic in
                         topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
-                    }, coordinator: node)
+                    }, coordinator: answer.nodeID ?? -1)
             })
     }
 

@@ -67,6 +67,19 @@ public struct Admin: Sendable {
         refusal: @escaping @Sendable (Request.Response, String) -> ClientError? = { _, _ in nil },
         _ read: @escaping @Sendable (Request.Response, String) -> Value
     ) async throws(ClientError) -> Value {
+        try await exchange(request, with: choice, versions: versions, adapt: adapt, refusal: refusal) {
+            read($0.body, $0.node)
+        }
+    }
+
+    /// As `ask`, for callers that need to know which broker has answered.
+    @_semantics("optimize.sil.specialize.generic.never")
+    func exchange<Request: RequestMessage, Value: Sendable>(
+        _ request: Request, with choice: BrokerChoice, versions: ClosedRange<Int16> = Request.versions,
+        adapt: (@Sendable (inout Request, Int16) -> Void)? = nil,
+        refusal: @escaping @Sendable (Request.Response, String) -> ClientError?,
+        _ read: @escaping @Sendable (Answer<Request.Response>) -> Value
+    ) async throws(ClientError) -> Value {
         let (limits, preferred) = (limits, preferredBroker)
         return try await client.perform { core, completion in
             let choice = choice == .any ? preferred.map { .node($0) } ?? .any : choice
@@ -78,7 +91,7 @@ public struct Admin: Sendable {
                     if let error = refusal(answer.body, answer.node) {
                         completion(.failure(error))
                     } else {
-                        completion(.success(read(answer.body, answer.node)))
+                        completion(.success(read(answer)))
                     }
                 case .failure(let error): completion(.failure(error))
                 }

@@ -236,7 +236,7 @@ final class ClientCore: @unchecked Sendable {
         refusal: @escaping (Request.Response, String) -> ClientError? = { _, _ in nil },
         _ completion: @escaping (Result<Answer<Request.Response>, ClientError>) -> Void
     ) {
-        RepeatedCall(self, request, choice, versions, adapt, limits, refusal, completion).attempt()
+        RepeatedCall(self, request, .shared(choice), versions, adapt, limits, refusal, completion).attempt()
     }
 
     // MARK: The end

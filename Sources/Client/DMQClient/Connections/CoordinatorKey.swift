@@ -30,10 +30,7 @@ extension ClientCore {
         _ completion: @escaping (Result<Answer<FindCoordinatorResponse>, ClientError>) -> Void
     ) {
         func refusal(_ response: FindCoordinatorResponse, _ node: String) -> ClientError? {
-            if response.errorCode == .none { return nil }
-            return .refused(
-                broker: node, api: .findCoordinator, subject: "\(key)", code: response.errorCode,
-                message: response.errorMessage)
+            Admin.failure(.findCoordinator, node, "\(key)", response.errorCode, response.errorMessage)
         }
         let choice: BrokerChoice = broker.map { .node($0) } ?? .any
         // Version 4 and later can look up several keys, which is not needed.

@@ -1,4 +1,3 @@
-internal import Base
 internal import KafkaProtocol
 internal import NodeLinks
 internal import Transport
@@ -40,9 +39,11 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
         _ completion: @escaping (Result<Answer<Request.Response>, ClientError>) -> Void
     ) {
         if !isClosed { core.join(self) }
-        let call = CoordinatorCall(self, request, versions, adapt, limits, code, completion)
-        call.uncertain = uncertain
-        call.attempt()
+        func refusal(_ response: Request.Response, _ node: String) -> ClientError? {
+            Admin.failure(Request.apiKey, node, "\(key)", code(response), nil)
+        }
+        let route = CallRoute.member(self, epoch: epoch, uncertain: uncertain)
+        RepeatedCall(core, request, route, versions, adapt, limits, refusal, completion).attempt()
     }
 
     /// Finds the coordinator, unless it is known.
@@ -109,90 +110,5 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
         isClosed = true
         link?.close()
         link = nil
-    }
-}
-
-/// A request to a coordinator that is repeated until it succeeds, fails for good, or its time is over. On the
-/// client's lane.
-private final class CoordinatorCall<Request: RequestMessage> {
-    typealias Completion = (Result<Answer<Request.Response>, ClientError>) -> Void
-
-    private let coordinator: CoordinatorLink
-    private let request: Request
-    private let versions: ClosedRange<Int16>
-    private let adapt: ((inout Request, Int16) -> Void)?
-    private let code: (Request.Response) -> ErrorCode
-    private let completion: Completion
-    private let requestMilliseconds: Int64
-    private let deadline: UInt64
-    private let epoch: Int
-    /// When the first attempt has failed.
-    private var failingSince: UInt64?
-    private var backoff: Backoff
-    var uncertain: (() -> Void)?
-    private var core: ClientCore { coordinator.core }
-
-    init(
-        _ coordinator: CoordinatorLink, _ request: Request, _ versions: ClosedRange<Int16>,
-        _ adapt: ((inout Request, Int16) -> Void)?, _ limits: CallLimits,
-        _ code: @escaping (Request.Response) -> ErrorCode, _ completion: @escaping Completion
-    ) {
-        let core = coordinator.core
-        self.coordinator = coordinator
-        self.request = request
-        self.versions = versions
-        self.adapt = adapt
-        self.code = code
-        self.completion = completion
-        requestMilliseconds = limits.requestMilliseconds ?? core.configuration.requestMilliseconds
-        deadline = core.lane.moment(
-            afterMilliseconds: limits.milliseconds ?? core.configuration.apiMilliseconds)
-        epoch = coordinator.epoch
-        backoff = core.makeBackoff()
-    }
-
-    func attempt() {
-        if epoch != coordinator.epoch { return completion(.failure(.closed)) }
-        coordinator.connect(until: deadline) { [self] result in
-            switch result {
-            case .success(let link): send(to: link)
-            case .failure(let error): completion(.failure(error))
-            }
-        }
-    }
-
-    private func send(to link: NodeLink) {
-        let left = Int64(clamping: (deadline - min(core.lane.now, deadline)) / 1_000_000)
-        core.send(
-            request, to: link, versions: versions, adapt: adapt,
-            milliseconds: max(1, min(left, requestMilliseconds))
-        ) { [self] result in
-            if epoch != coordinator.epoch { return completion(.failure(.closed)) }
-            switch result {
-            case .success(let answer):
-                let code = code(answer.body)
-                if code != .none && code.mayFollowCoordinatorAppend { uncertain?() }
-                if code == .none || !code.isRetriable { return completion(result) }
-                if code == .notCoordinator || code == .coordinatorNotAvailable { coordinator.markOutdated() }
-                again(
-                    after: .refused(
-                        broker: answer.node, api: Request.apiKey, subject: "\(coordinator.key)", code: code,
-                        message: nil))
-            case .failure(let error):
-                if error.mayFollowRequest { uncertain?() }
-                coordinator.markOutdated()
-                error.isRetriable ? again(after: error) : completion(result)
-            }
-        }
-    }
-
-    private func again(after error: ClientError) {
-        let pause = core.pause(&backoff)
-        let since = failingSince ?? core.lane.now
-        failingSince = since
-        let timeoutNanoseconds = UInt64.nanoseconds(milliseconds: core.configuration.apiMilliseconds)
-        let next = core.lane.moment(afterMilliseconds: pause)
-        if next >= deadline || next - since >= timeoutNanoseconds { return completion(.failure(error)) }
-        core.lane.schedule(afterMilliseconds: pause) { [self] in attempt() }
     }
 }

@@ -13,13 +13,23 @@ struct CallLimits: Sendable {
     var connectMilliseconds: Int64?
 }
 
+/// The connection that carries the attempts of a request.
+enum CallRoute {
+    /// The request uses a connection that the whole client shares.
+    case shared(BrokerChoice)
+    /// The request uses a member's own connection to its coordinator, until that link's epoch changes.
+    /// `uncertain` is called after each failed attempt that the coordinator may have carried out.
+    case member(CoordinatorLink, epoch: Int, uncertain: (() -> Void)?)
+}
+
 /// A request that is repeated until it succeeds, fails for good, or its time is over. On the client's lane.
 final class RepeatedCall<Request: RequestMessage> {
-    typealias Completion = (Result<Answer<Request.Response>, ClientError>) -> Void
+    typealias Outcome = Result<Answer<Request.Response>, ClientError>
+    typealias Completion = (Outcome) -> Void
 
     private let core: ClientCore
     private let request: Request
-    private let choice: BrokerChoice
+    private let route: CallRoute
     private let versions: ClosedRange<Int16>
     private let adapt: ((inout Request, Int16) -> Void)?
     private let limits: CallLimits
@@ -31,18 +41,20 @@ final class RepeatedCall<Request: RequestMessage> {
     /// Brokers that have failed or refused. Another one may be connected to more of the cluster.
     private var refused: Set<NodeAddress> = []
     private var attemptCount = 0
+    /// When the first attempt of a member has failed.
+    private var failingSince: UInt64?
     /// A broker needs about this time for a response. With less, a further attempt would only replace the
     /// known error by a time-out, and might still be carried out.
     private static var shortestAttempt: UInt64 { 50_000_000 }
 
     init(
-        _ core: ClientCore, _ request: Request, _ choice: BrokerChoice, _ versions: ClosedRange<Int16>,
+        _ core: ClientCore, _ request: Request, _ route: CallRoute, _ versions: ClosedRange<Int16>,
         _ adapt: ((inout Request, Int16) -> Void)?, _ limits: CallLimits,
         _ refusal: @escaping (Request.Response, String) -> ClientError?, _ completion: @escaping Completion
     ) {
         self.core = core
         self.request = request
-        self.choice = choice
+        self.route = route
         self.versions = versions
         self.adapt = adapt
         self.limits = limits
@@ -55,22 +67,38 @@ final class RepeatedCall<Request: RequestMessage> {
     }
 
     func attempt() {
-        if core.isClosed { return completion(.failure(.closed)) }
-        // The addresses of the controller and of node IDs come from the metadata.
-        if choice != .any && !core.metadata.isKnown {
-            return core.metadata.refresh(until: deadline) { [self] result in
+        if core.isClosed || isInterrupted { return completion(.failure(.closed)) }
+        switch route {
+        case .member(let coordinator, _, _):
+            coordinator.connect(until: deadline) { [self] result in
+                switch result {
+                case .success(let link): send(over: link, milliseconds: requestMilliseconds)
+                case .failure(let error): completion(.failure(error))
+                }
+            }
+        case .shared(let choice):
+            if choice == .any || core.metadata.isKnown { return resolve(choice) }
+            // The addresses of the controller and of node IDs come from the metadata.
+            core.metadata.refresh(until: deadline) { [self] result in
                 if case .failure(let error) = result { return again(after: error) }
-                send()
+                resolve(choice)
             }
         }
-        send()
+    }
+
+    private var isInterrupted: Bool {
+        if case .member(let coordinator, let epoch, _) = route { epoch != coordinator.epoch } else { false }
+    }
+
+    private var requestMilliseconds: Int64 {
+        limits.requestMilliseconds ?? core.configuration.requestMilliseconds
     }
 
     private var millisecondsLeft: Int64 {
         Int64(clamping: (deadline - min(core.lane.now, deadline)) / 1_000_000)
     }
 
-    private func send() {
+    private func resolve(_ choice: BrokerChoice) {
         guard case .coordinator(let key, let broker) = choice else { return send(to: choice) }
         var lookUp = limits
         lookUp.milliseconds = millisecondsLeft
@@ -87,56 +115,89 @@ final class RepeatedCall<Request: RequestMessage> {
             if core.isClosed { return completion(.failure(.closed)) }
             return again(after: .unreachable(attempts: ["\(choice) is not part of the cluster"]))
         }
-        var wanted = limits.requestMilliseconds ?? core.configuration.requestMilliseconds
+        var wanted = requestMilliseconds
         var connecting = limits.connectMilliseconds
         if choice == .any, let attempt = core.attemptLimits(attemptCount) {
             wanted = min(wanted, attempt.milliseconds)
             connecting = min(connecting ?? .max, attempt.connectMilliseconds)
         }
         attemptCount += 1
+        send(over: connection, milliseconds: wanted, connectMilliseconds: connecting)
+    }
+
+    private func send(over connection: NodeLink, milliseconds: Int64, connectMilliseconds: Int64? = nil) {
         core.send(
             request, to: connection, versions: versions, adapt: adapt,
-            milliseconds: max(1, min(millisecondsLeft, wanted)),
-            connectMilliseconds: connecting
+            milliseconds: max(1, min(millisecondsLeft, milliseconds)),
+            connectMilliseconds: connectMilliseconds
         ) { [self] result in
+            if isInterrupted { return completion(.failure(.closed)) }
             switch result {
-            case .success(let answer):
-                if let error = refusal(answer.body, answer.node), error.isRetriable {
-                    refused.insert(connection.address)
-                    return again(after: error, orElse: result)
+            case .success(var answer):
+                answer.nodeID = connection.nodeID
+                guard let error = refusal(answer.body, answer.node) else {
+                    return completion(.success(answer))
                 }
-                completion(result)
-            case .failure(let error):
-                refused.insert(connection.address)
-                if case .link(.timedOut) = error, !connection.isReady {
-                    // The request was never sent: the reason is the missing connection.
-                    return again(after: .unreachable(attempts: ["\(connection.name): no connection in time"]))
-                }
-                again(after: error)
+                handleRefusal(error, in: answer, from: connection)
+            case .failure(let error): handleFailure(error, of: connection)
             }
         }
     }
 
-    private func again(
-        after error: ClientError, orElse last: Result<Answer<Request.Response>, ClientError>? = nil
+    private func handleRefusal(
+        _ error: ClientError, in answer: Answer<Request.Response>, from connection: NodeLink
     ) {
+        if case .member(let coordinator, _, let uncertain) = route, let code = error.code {
+            if code.mayFollowCoordinatorAppend { uncertain?() }
+            if code == .notCoordinator || code == .coordinatorNotAvailable { coordinator.markOutdated() }
+        }
+        if !error.isRetriable { return completion(.success(answer)) }
+        refused.insert(connection.address)
+        again(after: error, orElse: .success(answer))
+    }
+
+    private func handleFailure(_ error: ClientError, of connection: NodeLink) {
+        refused.insert(connection.address)
+        if case .member(let coordinator, _, let uncertain) = route {
+            if error.mayFollowRequest { uncertain?() }
+            coordinator.markOutdated()
+        } else if case .link(.timedOut) = error, !connection.isReady {
+            // The request was never sent: the reason is the missing connection.
+            return again(after: .unreachable(attempts: ["\(connection.name): no connection in time"]))
+        }
+        again(after: error)
+    }
+
+    /// - Parameter last: the result on a shared connection if no attempt follows. Members get the error.
+    private func again(after error: ClientError, orElse last: Outcome? = nil) {
         let pause = core.pause(&backoff)
         let next = core.lane.moment(afterMilliseconds: pause)
-        let isFinal = !error.isRetriable || isUnreachable(error) || isAbsent(error)
-        if isFinal || next + Self.shortestAttempt >= deadline {
-            var final = error
-            if case .link(.unreachable) = error, !isKnownNode, !core.recentFailures.isEmpty {
-                final = .unreachable(attempts: core.recentFailures)
+        switch route {
+        case .member:
+            // A request may wait for other members for minutes, but may not keep failing for so long.
+            let since = failingSince ?? core.lane.now
+            failingSince = since
+            let end = min(deadline, since.adding(milliseconds: core.configuration.apiMilliseconds))
+            if !error.isRetriable || next >= end { return completion(.failure(error)) }
+        case .shared(let choice):
+            let isFinal = !error.isRetriable || isUnreachable(error) || isAbsent(error)
+            if isFinal || next + Self.shortestAttempt >= deadline {
+                return completion(last ?? .failure(explained(error, choice)))
             }
-            return completion(last ?? .failure(final))
+            // New metadata may contain brokers that are better connected.
+            core.metadata.markStale()
         }
-        // New metadata may contain brokers that are better connected.
-        core.metadata.markStale()
         core.lane.schedule(afterMilliseconds: pause) { [self] in attempt() }
     }
 
-    /// Whether the request goes to one broker whose address is known. Failures of others say nothing then.
-    private var isKnownNode: Bool { choice != .any && choice != .controller && core.metadata.isKnown }
+    /// Names all brokers that were tried, unless the request goes to one whose address is known.
+    private func explained(_ error: ClientError, _ choice: BrokerChoice) -> ClientError {
+        let isKnownNode = choice != .any && choice != .controller && core.metadata.isKnown
+        guard case .link(.unreachable) = error, !isKnownNode, !core.recentFailures.isEmpty else {
+            return error
+        }
+        return .unreachable(attempts: core.recentFailures)
+    }
 
     /// How long a broker may not know a topic that was created at another one.
     private static var newTopicNanoseconds: UInt64 { 1_000_000_000 }
