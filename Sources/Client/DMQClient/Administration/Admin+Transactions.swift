@@ -74,9 +74,9 @@ extension Admin {
 
     /// Describes a transactional ID and its transaction.
     public func describeTransaction(_ id: String) async throws(ClientError) -> TransactionDescription {
-        try await exchange(
+        try await askForAnswer(
             DescribeTransactionsRequest(transactionalIDs: [id]),
-            with: .coordinator(of: .transaction(id), asking: preferredBroker),
+            to: .coordinator(of: .transaction(id), asking: preferredBroker),
             refusal: { response, broker in
                 Self.failure(
                     .describeTransactions, broker, "transactional ID \(id)",

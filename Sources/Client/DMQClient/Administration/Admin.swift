@@ -67,15 +67,15 @@ public struct Admin: Sendable {
         refusal: @escaping @Sendable (Request.Response, String) -> ClientError? = { _, _ in nil },
         _ read: @escaping @Sendable (Request.Response, String) -> Value
     ) async throws(ClientError) -> Value {
-        try await exchange(request, with: choice, versions: versions, adapt: adapt, refusal: refusal) {
+        try await askForAnswer(request, to: choice, versions: versions, adapt: adapt, refusal: refusal) {
             read($0.body, $0.node)
         }
     }
 
     /// As `ask`, for callers that need to know which broker has answered.
     @_semantics("optimize.sil.specialize.generic.never")
-    func exchange<Request: RequestMessage, Value: Sendable>(
-        _ request: Request, with choice: BrokerChoice, versions: ClosedRange<Int16> = Request.versions,
+    func askForAnswer<Request: RequestMessage, Value: Sendable>(
+        _ request: Request, to choice: BrokerChoice, versions: ClosedRange<Int16> = Request.versions,
         adapt: (@Sendable (inout Request, Int16) -> Void)? = nil,
         refusal: @escaping @Sendable (Request.Response, String) -> ClientError?,
         _ read: @escaping @Sendable (Answer<Request.Response>) -> Value
