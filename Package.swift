@@ -207,7 +207,7 @@ let layers: [[Target]] = [
                 "NodeLinks",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common)),
 
-    // What operators use: the work of commands, backups, the REST interface and the web console.
+    // What operators use: commands, backups, the REST interface and the web console. None imports Broker.
     layer(
         "Admin",
         library(
@@ -231,12 +231,24 @@ let layers: [[Target]] = [
             ]),
         .target(name: "CConsole", exclude: ["Pages"]),
         library(
+            "AdminViews",
+            [
+                "Base", "ClusterMetadata", "ClusterRules", "DMQClient", "KafkaProtocol", "Mirror", "Names",
+                "RecordFormat", "TextFormats",
+            ]),
+        library(
+            "AdminCommands",
+            [
+                "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
+                "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names",
+                "ObjectStore", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+            ]),
+        library(
             "AdminHTTP",
             [
-                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
-                "Transport",
-                "Security",
-                "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole", "Mirror",
+                "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
+                "Mirror", "Names", "Queues", "RecordFormat", "Security", "Settings", "SystemIO",
+                "TextFormats", "Transport",
             ])),
 
     // The executables.
@@ -245,10 +257,9 @@ let layers: [[Target]] = [
         executable(
             "dmq",
             [
-                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
-                "Security", "DMQClient", "Broker",
-                "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
-                "ClusterExport", "ObjectStore", "KafkaProtocol", "Mirror",
+                "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools",
+                "CommandLineKit", "DMQClient", "KafkaProtocol", "Names", "RecordFormat", "Security",
+                "Settings", "SystemIO", "TextFormats", "Transport",
             ]),
         executable(
             "dmq-bench",
@@ -351,7 +362,11 @@ let package = Package(
                 "DMQClient", "EmbeddedBroker",
             ]),
         tests(
-            "AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "ClusterRules", "Broker", "AdminHTTP"]),
+            "AdminHTTPTests",
+            [
+                "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker",
+                "AdminHTTP", "AdminViews",
+            ]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",
@@ -372,7 +387,7 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
                 "LogStorage", "Settings", "dmq",
-                "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools",
+                "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools", "AdminCommands",
             ]),
         .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),
     ],

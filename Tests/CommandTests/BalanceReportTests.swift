@@ -2,8 +2,8 @@ import CommandLineKit
 import KafkaProtocol
 import Testing
 
-@testable import DMQClient
-@testable import dmq
+@testable import AdminCommands
+@_spi(Commands) @testable import DMQClient
 
 @Suite("The output of dmq cluster balance")
 struct BalanceReportTests {

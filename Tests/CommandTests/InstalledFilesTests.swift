@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+@testable import AdminCommands
 @testable import dmq
 
 /// The files that `tools/package` generates with `dmq`.

@@ -3,6 +3,7 @@ import CommandLineKit
 import RecordFormat
 import Testing
 
+@testable import AdminCommands
 @testable import dmq
 
 /// Formats and separators of `dmq produce` and `dmq consume`, and what the command line refuses.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import dmq
+@testable import AdminCommands
 
 /// What `dmq migrate check` makes of the facts of a cluster.
 @Suite struct MigrationReviewTests {

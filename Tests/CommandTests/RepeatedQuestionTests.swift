@@ -1,7 +1,7 @@
 import DMQClient
 import Testing
 
-@testable import dmq
+@testable import AdminCommands
 
 @Suite("Commands that wait for a node")
 struct RepeatedQuestionTests {

@@ -1,8 +1,8 @@
 import RecordFormat
 import Testing
 
+@testable import AdminCommands
 @testable import DMQClient
-@testable import dmq
 
 @Suite("Replicas of dmq topic alter")
 struct ReplicaCountTests {

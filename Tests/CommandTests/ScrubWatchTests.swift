@@ -1,7 +1,7 @@
 import KafkaProtocol
 import Testing
 
-@testable import dmq
+@testable import AdminCommands
 
 @Suite("How long dmq cluster scrub waits")
 struct ScrubWatchTests {

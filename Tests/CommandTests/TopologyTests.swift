@@ -3,6 +3,7 @@ import Foundation
 import Settings
 import Testing
 
+@testable import AdminCommands
 @testable import dmq
 
 @Suite("a topology file")

@@ -115,20 +115,31 @@ let moduleRules: [ModuleRule] = [
             "ClusterRules", "Balancing", "Mirror", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
+        "AdminViews", level: 5,
+        [
+            "Base", "ClusterMetadata", "ClusterRules", "DMQClient", "KafkaProtocol", "Mirror", "Names",
+            "RecordFormat", "TextFormats",
+        ]),
+    ModuleRule(
+        "AdminCommands", level: 7,
+        [
+            "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
+            "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names", "ObjectStore",
+            "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+        ]),
+    ModuleRule(
         "AdminHTTP", level: 6,
         [
-            "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
-            "Transport", "Security",
-            "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole", "Mirror",
+            "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
+            "Mirror", "Names", "Queues", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+            "Transport",
         ], system: ["Synchronization"]),
     ModuleRule(
-        "dmq", level: 7,
+        "dmq", level: 8,
         [
-            "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
-            "Security", "DMQClient", "Broker",
-            "AdminHTTP",
-            "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
-            "ObjectStore", "KafkaProtocol", "Mirror",
+            "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools", "CommandLineKit",
+            "DMQClient", "KafkaProtocol", "Names", "RecordFormat", "Security", "Settings", "SystemIO",
+            "TextFormats", "Transport",
         ],
         // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
         system: ["FoundationEssentials", "Synchronization"]),
@@ -266,7 +277,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
             "LogStorage", "Settings", "dmq",
-            "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools",
+            "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools", "AdminCommands",
         ], system: testing),
     ModuleRule(
         "DMQClientTests", level: testLevel,
@@ -277,7 +288,10 @@ let moduleRules: [ModuleRule] = [
         system: testing),
     ModuleRule(
         "AdminHTTPTests", level: testLevel,
-        ["Base", "TextFormats", "RecordFormat", "ClusterRules", "Broker", "AdminHTTP"],
+        [
+            "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker", "AdminHTTP",
+            "AdminViews",
+        ],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, [], system: testing),
 ]

@@ -19,7 +19,8 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
 /// The modules whose tables may have names of clients as keys.
 private let modulesWithNames = [
     "Security", "ClusterMetadata", "Coordinators", "RaftController", "Broker", "AdminHTTP", "DMQClient",
-    "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror",
+    "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror", "AdminViews",
+    "AdminCommands",
 ]
 
 /// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.
@@ -44,14 +45,14 @@ private let otherKeys: [String: [String]] = [
     "words of the program itself": [
         "RaftController/Commands/GrowReplicas.swift", "Broker/Partitions/ReplicaSelector.swift",
         "AdminHTTP/ConsolePages.swift", "ClusterExport/ClusterRows.swift",
-        "ClusterExport/SQLiteDatabase.swift", "dmq/ProduceCommand.swift",
+        "ClusterExport/SQLiteDatabase.swift", "AdminCommands/Produce/ProduceCommand.swift",
     ],
     "topics that exist, whose names are ASCII": [
         "DMQClient/Administration/Admin+Replication.swift", "DMQClient/Consuming/", "DMQClient/Producing/",
         "DMQClient/Groups/CoordinatedMember.swift", "ClusterBackup/", "ClusterTools/TopicChoice.swift",
     ],
     "topics in results of the client's public interface": [
-        "DMQClient/Administration/Admin.swift", "dmq/Topic/",
+        "DMQClient/Administration/Admin.swift", "AdminCommands/Topic/",
     ],
 ]
 

@@ -3,11 +3,13 @@ import SystemIO
 internal import TextFormats
 
 /// Small files, read and written as a whole.
-enum SmallFile {
-    static let maximumByteCount = 1 << 20
+public enum SmallFile {
+    public static let maximumByteCount = 1 << 20
 
     /// Reads a file or a pipe to its end.
-    static func read(_ path: String, maximumByteCount: Int = SmallFile.maximumByteCount) throws -> [UInt8] {
+    public static func read(_ path: String, maximumByteCount: Int = SmallFile.maximumByteCount) throws
+        -> [UInt8]
+    {
         do throws(IOError) {
             return try WholeFile.read(path, maximumByteCount: maximumByteCount)
         } catch {
@@ -19,7 +21,7 @@ enum SmallFile {
 
     /// Replaces the file at once: a reader finds the old content or the new one.
     /// - Parameter isPrivate: only the owner may read it.
-    static func write(_ path: String, _ bytes: [UInt8], isPrivate: Bool = false) throws {
+    public static func write(_ path: String, _ bytes: [UInt8], isPrivate: Bool = false) throws {
         let files = PosixFileSystem()
         let draft = path + ".new"
         let file = try files.open(draft, .createOrOpen)

@@ -1,5 +1,4 @@
 public import Base
-public import Broker
 internal import Synchronization
 public import SystemIO
 public import Transport
@@ -23,7 +22,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
 
     let settings: HTTPSettings
     let timeSource: any TimeSource
-    let counters = RequestCounters()
+    public let counters = RequestCounters()
     let logins = Locked(LoginSessions())
     /// The topics that share groups are known to read, each with the time of its next check.
     let subscriptions = Locked<[QueueSubscription: UInt64]>([:])
@@ -31,7 +30,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     let readiness: ReadinessProbe
     private let logger: Logger
     private let monitor = Monitor()
-    private var servedNode: BrokerNode?
+    private var servedNode: (any ServedNode)?
     private var places: Places
     /// Adopted, and not yet with libmicrohttpd.
     private var arrivals: [HTTPConnection] = []
@@ -59,19 +58,19 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     }
 
     /// The node serves from now on.
-    public func begin(_ node: BrokerNode) {
+    public func begin(_ node: any ServedNode) {
         node.beginHistory()
         monitor.locked { servedNode = node }
     }
 
     /// Nil as long as the node does not serve.
-    var node: BrokerNode? { monitor.locked { servedNode }.flatMap { $0.isServing ? $0 : nil } }
+    var node: (any ServedNode)? { monitor.locked { servedNode }.flatMap { $0.isServing ? $0 : nil } }
 
     /// HTTP connections there are.
-    var connectionCount: Int { monitor.locked { arrivals.count + open.count } }
+    public var connectionCount: Int { monitor.locked { arrivals.count + open.count } }
 
     /// Requests that are here and not answered to their end.
-    var requestsInProgress: Int { monitor.locked { answeringCount } }
+    public var requestsInProgress: Int { monitor.locked { answeringCount } }
 
     // MARK: On lanes
 

@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import SystemIO
 internal import TextFormats
@@ -56,15 +55,15 @@ struct Call {
     /// Asks all other brokers of the cluster the same, as one of them, and waits for them.
     func askOthers<Request: RequestMessage>(
         _ request: Request, version: Int16
-    ) throws(RequestRefusal) -> PeerAnswers<Request.Response> {
+    ) throws(RequestRefusal) -> PeerResponses<Request.Response> {
         try askOthers(version: version) { _ in request }
     }
 
     /// The same with a request for each broker ID. Nil leaves that broker out.
     func askOthers<Request: RequestMessage>(
         version: Int16, _ request: @escaping @Sendable (Int32) -> Request?
-    ) throws(RequestRefusal) -> PeerAnswers<Request.Response> {
-        guard let answers = try node().askOthers(version: version, request) else {
+    ) throws(RequestRefusal) -> PeerResponses<Request.Response> {
+        guard let answers = try node().askPeers(version: version, includesFenced: false, request) else {
             throw .unavailable("This node is stopping.", hint: "Ask another one.")
         }
         return answers
@@ -77,7 +76,7 @@ struct Call {
 
     /// - Throws: where the caller wants the controller itself, and this node is not it.
     func checkController() throws(RequestRefusal) {
-        guard values[Self.forward.name] == "false", let status = try node().controllerStatus(),
+        guard values[Self.forward.name] == "false", let status = try node().controller(),
             !status.isActive
         else { return }
         var refusal = RequestRefusal(
@@ -101,22 +100,11 @@ struct Call {
         _ = try coordinate(.readMetadataOffset, "the metadata", CoordinateRequest())
     }
 
-    func node() throws(RequestRefusal) -> BrokerNode {
+    func node() throws(RequestRefusal) -> any ServedNode {
         guard let node = server.node else {
             throw .unavailable("This node is starting.", hint: "Try again in a moment.")
         }
         return node
-    }
-}
-
-extension JSONText {
-    /// A field with one object for each element.
-    mutating func objects<Element>(
-        _ key: String, _ elements: [Element], _ write: (Element, inout JSONText) -> Void
-    ) {
-        array(key) { json in
-            for element in elements { json.object { write(element, &$0) } }
-        }
     }
 }
 

@@ -1,6 +1,7 @@
+internal import AdminViews
 internal import Base
-internal import Broker
 internal import ClusterRules
+@_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Settings
@@ -9,7 +10,7 @@ internal import Settings
 struct ClusterExamination {
     let cluster: DescribeClusterResponse
     let quorum: RaftEndpoints.Quorum
-    let directories: [Directory]
+    let directories: [LogDirectoryDescription]
     /// The nodes that do not answer this one.
     let unreachable: [Int32]
     let diagnosis: Diagnosis
@@ -32,41 +33,30 @@ struct ClusterExamination {
         for id in found.missing + unreachable where registered.contains(id) && !facts.fenced.contains(id) {
             facts.silent.updateValue(nil, forKey: id)
         }
-        for directory in directories { facts.storeFailures[directory.broker] = directory.storeFailure }
-        facts.directories = directories.flatMap { directory in
-            directory.problems.map {
-                Finding.ofDirectory(directory.result.logDir, broker: directory.broker, $0)
-            }
-        }
-        if let status = try Self.balance(call, leader: quorum.leaderID, registered) {
-            facts.standings = status.brokers.filter { registered.contains($0.brokerID) }.compactMap {
-                Finding.ofBroker(
-                    $0.brokerID, state: $0.state, detail: $0.detail, replicaCount: Int($0.replicaCount))
-            }
-            facts.blockers = status.blockers.compactMap {
-                Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
-            }
-        }
+        facts.addDirectories(directories, reserves: found.reserves)
+        let balance = try Self.balance(call, leader: quorum.leaderID, registered).map(BalanceStatus.init)
         let mirrors = (try? call.ask(ManageMirrorRequest(), version: 0))?.mirrors ?? []
-        facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
         var question = DescribeConfigsRequest(resources: [])
         question.unknownTaggedFields = [UnreadableSettingsQuestionField.make()]
         let unreadable = UnreadableSettingsField.text(
             in: (try? call.ask(question, version: 4))?.unknownTaggedFields ?? [])
-        if let finding = Finding.ofUnreadableSettings(unreadable) { facts.blockers.append(finding) }
-        facts.blockers += try Self.queues(call, except: found.missing + unreachable)
+        facts.addServices(
+            balance: balance, unreadableSettings: unreadable, mirrors: mirrors,
+            queueProblems: try Self.queues(call, except: found.missing + unreachable))
         facts.integrity = try ScrubEndpoints.ask(.describe, except: found.missing + unreachable, call).reports
         let damaged = facts.integrity.flatMap(\.damage).map(\.partition.topic)
         let visible = try call.describable(topics: Array(survey.topics) + damaged)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
     }
 
-    private static func queues(_ call: Call, except absent: [Int32]) throws(RequestRefusal) -> [Finding] {
+    private static func queues(_ call: Call, except absent: [Int32]) throws(RequestRefusal) -> [(
+        group: String, problem: String
+    )] {
         guard try call.node().hasTopic(.shareGroupState) else { return [] }
         let request = ListGroupsRequest.forQueueProblems
         let others = try call.askOthers(version: 5) { absent.contains($0) ? nil : request }
         let responses = try [call.ask(request, version: 5)] + others.answers.map(\.response)
-        return Finding.ofQueues(responses.flatMap(\.queueProblems))
+        return responses.flatMap(\.queueProblems)
     }
 
     // MARK: Contacts
@@ -95,7 +85,7 @@ struct ClusterExamination {
 
     /// This node's contact first. Empty without a sign of trouble: the console asks every few seconds.
     private static func contacts(_ call: Call) throws(RequestRefusal) -> [NodeContact] {
-        guard let status = try call.node().controllerStatus() else { throw .stopping }
+        guard let status = try call.node().controller() else { throw .stopping }
         if status.leaderID >= 0, !status.isOutOfTouch,
             status.fencedBrokerCount + status.demotedBrokerCount + status.silentPeerCount == 0,
             let quorum = try? RaftEndpoints.quorum(call),
@@ -106,7 +96,7 @@ struct ClusterExamination {
         let own = try ownContact(call)
         let asked = own.peers.filter { $0.value == .answered }.keys.sorted().prefix(NodeContact.reporterLimit)
         // A broker whose own requests are dropped is fenced, and only it can tell why.
-        let others = try call.node().askOthers(version: 0, includesFenced: true) {
+        let others = try call.node().askPeers(version: 0, includesFenced: true) {
             asked.contains($0) ? contactRequest : nil
         }
         return [own] + (others?.answers ?? []).compactMap { contact(in: $0.response) }
@@ -114,44 +104,22 @@ struct ClusterExamination {
 
     // MARK: Disks and the balancer
 
-    struct Directory {
-        let broker: Int32
-        let result: DescribeLogDirsResponse.DescribeLogDirsResult
-        let reserveByteCount: Int64
-        /// Why its broker's requests to the object store fail.
-        let storeFailure: String?
-
-        var isOffline: Bool { result.errorCode != .none }
-        var trouble: DiskTrouble? { result.troubleCode.flatMap { DiskTrouble(rawValue: $0) } }
-
-        var problems: [DirectoryProblem] {
-            DirectoryProblem.all(
-                isOffline: isOffline, freeByteCount: result.usableBytes, totalByteCount: result.totalBytes,
-                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount, trouble: trouble,
-                strayByteCount: result.strayByteCount)
-        }
-    }
-
-    /// - Returns: the directories of all brokers, and the brokers that have not described theirs.
+    /// - Returns: the directories and reserves of all brokers, and the brokers that have not answered.
     private static func directories(_ call: Call, except unreachable: [Int32]) throws(RequestRefusal) -> (
-        [Directory], missing: [Int32]
+        [LogDirectoryDescription], reserves: [Int32: Int64], missing: [Int32]
     ) {
         let request = DescribeLogDirsRequest(topics: [])
         let response = try call.ask(request, version: 4)
         try RequestRefusal.check(response.errorCode, subject: "the cluster")
-        let own = try call.node().configuration
+        let own = try call.node()
         let others = try call.askOthers(version: 4) { unreachable.contains($0) ? nil : request }
         var reserves = try reserves(of: others.answers.map(\.broker), call)
         reserves[own.nodeID] = own.settings[BrokerSettings.diskReserveBytes]
         let responses = others.answers.map { ($0.broker, $0.response) } + [(own.nodeID, response)]
         let directories = responses.sorted { $0.0 < $1.0 }.flatMap { broker, response in
-            response.results.map {
-                Directory(
-                    broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0,
-                    storeFailure: RemoteStorageReport(response.unknownTaggedFields)?.failure)
-            }
+            LogDirectoryDescription.all(in: response, broker: broker)
         }
-        return (directories, others.missing)
+        return (directories, reserves, others.missing)
     }
 
     /// `dmq.disk.reserve.bytes` of other brokers. A broker describes only its own settings.
@@ -181,7 +149,7 @@ struct ClusterExamination {
     ) throws(RequestRefusal) -> BalanceResponse? {
         if leader < 0 { return nil }
         let request = BalanceRequest(maxMoves: 0)
-        let own = try call.node().configuration.nodeID
+        let own = try call.node().nodeID
         if leader == own || !registered.contains(leader) { return try? BalanceEndpoints.ask(request, call) }
         let others = try call.askOthers(version: 0) { broker -> BalanceRequest? in
             broker == leader ? request : nil

@@ -1,4 +1,3 @@
-internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 

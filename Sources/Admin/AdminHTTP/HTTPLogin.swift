@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import Security
 internal import TextFormats
@@ -65,7 +64,8 @@ extension AdminServer {
 extension NodeConnection {
     /// Authenticates with one of the listener's mechanisms, on the thread of the request.
     /// - Returns: after how many milliseconds the session ends; 0: never.
-    func logIn(_ login: HTTPLogin, at node: BrokerNode, listener: String) throws(RequestRefusal) -> Int64 {
+    func logIn(_ login: HTTPLogin, at node: any ServedNode, listener: String) throws(RequestRefusal) -> Int64
+    {
         let credentials: SaslLogin
         switch login {
         case .password(let user, let password):

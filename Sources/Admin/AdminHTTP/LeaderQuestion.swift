@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
@@ -54,9 +53,10 @@ struct LeaderQuestion<Request: RequestMessage> where Request.Response: CodedResp
         guard let arrival = try? EventDescriptor() else {
             throw .unavailable("The node has no file descriptor left.", hint: "Try again later.")
         }
-        let found = Locked<LeaderAnswer<Request.Response>?>(nil)
+        let found = Locked<ForwardingResult<Request.Response>?>(nil)
         let milliseconds = call.answerMilliseconds
-        try call.node().askLeader(of: partition, request, version: version, milliseconds: milliseconds) {
+        try call.node().forward(request, toLeaderOf: partition, version: version, milliseconds: milliseconds)
+        {
             answer in
             found.withLock { $0 = answer }
             arrival.signal()

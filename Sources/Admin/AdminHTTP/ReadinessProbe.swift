@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 internal import ClusterRules
 internal import RecordFormat
 internal import SystemIO
@@ -26,7 +25,7 @@ final class ReadinessProbe: Sendable {
     }
 
     /// - Throws: status 503 with the reason while the node is not ready.
-    func check(_ node: BrokerNode) throws(RequestRefusal) {
+    func check(_ node: any ServedNode) throws(RequestRefusal) {
         if state.withLock({ $0.readiness.isReached }) { return }
         guard let facts = node.readinessFacts() else { throw .stopping }
         switch state.withLock({ $0.readiness.check(facts) }) {

@@ -1,17 +1,17 @@
 internal import Synchronization
 
 /// What the HTTP interface counts of itself.
-final class RequestCounters: Sendable {
+public final class RequestCounters: Sendable {
     private let requests = Atomic<Int>(0)
     private let errors = Atomic<Int>(0)
     private let refusedConnections = Atomic<Int>(0)
 
     /// Requests that were answered.
-    var requestCount: Int { requests.load(ordering: .relaxed) }
+    public var requestCount: Int { requests.load(ordering: .relaxed) }
     /// Those of them whose status was 500 or more.
-    var errorCount: Int { errors.load(ordering: .relaxed) }
+    public var errorCount: Int { errors.load(ordering: .relaxed) }
     /// Connections that were refused, as there were too many or the node was stopping.
-    var refusedConnectionCount: Int { refusedConnections.load(ordering: .relaxed) }
+    public var refusedConnectionCount: Int { refusedConnections.load(ordering: .relaxed) }
 
     func noteAnswer(status: Int) {
         requests.add(1, ordering: .relaxed)

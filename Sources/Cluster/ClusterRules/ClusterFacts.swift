@@ -21,7 +21,7 @@ public struct ClusterFacts: Sendable {
     /// The results of `Finding.ofBlocker`.
     public var blockers: [Finding] = []
 
-    let brokers: Set<Int32>
+    public let brokers: Set<Int32>
     let survey: ReplicaSurvey
     private(set) var quorumProblems = [QuorumProblem.noLeader]
     private(set) var voterCount = 0

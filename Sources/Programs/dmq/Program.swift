@@ -1,43 +1,18 @@
-import Base
+internal import AdminCommands
 internal import CommandLineKit
 import DMQClient
-import Settings
 import SystemIO
 
-/// A command of `dmq`.
-struct Subcommand: Sendable {
-    let description: CommandDescription
-    /// Runs the command and returns the exit status. An error is printed and ends `dmq` with status 1, or 2
-    /// for wrong usage.
-    let run: @Sendable (ParsedCommand) async throws -> Int32
-}
-
-extension Subcommand {
-    /// A command with subcommands of its own, which `run` gets as cases of an enum.
-    init<Action: CommandAction>(
-        description: CommandDescription,
-        dispatch: @escaping @Sendable (Action, ParsedCommand) async throws -> Int32
-    ) {
-        invariant(
-            Action.matches(description), "the cases of \(Action.self) differ from dmq \(description.name)")
-        self.init(description: description, run: { try await dispatch(Action($0), $0) })
-    }
-}
-
-/// The program `dmq`: a table of commands, one file each.
+/// The program `dmq`: the commands of AdminCommands, and the three that need a broker.
 enum Program {
-    static let commands: [Subcommand] = [
-        ServerCommand.command, TopicCommand.command, ProduceCommand.command, ConsumeCommand.command,
-        ConfigCommand.command, ClusterCommand.command, BrokerCommand.command, GroupCommand.command,
-        QueueCommand.command,
-        QuotaCommand.command, UserCommand.command, TokenCommand.command, AclCommand.command,
-        TLSCommand.command, TransactionsCommand.command, LogDirectoriesCommand.command,
-        BackupCommand.command, RestoreCommand.command, UpCommand.command, ChaosCommand.command,
-        BucketCommand.command, MigrateCommand.command, MirrorCommand.command, CompletionCommand.command,
-        HelpCommand.command, HelpCommand.version,
-    ]
+    static let commands: [Subcommand] = Subcommand.all(
+        server: ServerCommand.command,
+        format: Subcommand(description: FormatCommand.description, run: FormatCommand.run),
+        recoverQuorum: Subcommand(
+            description: RecoverQuorumCommand.description, run: RecoverQuorumCommand.run),
+        program: { description })
 
-    static let description = CommandDescription(
+    static let description: CommandDescription = CommandDescription(
         name: "dmq", summary: "A message queue that speaks Kafka's protocol.",
         subcommands: commands.map(\.description),
         examples: [
@@ -72,9 +47,9 @@ enum Program {
             return 0
         } catch {
             if let advice = KafkaOptions.advice(error, command: arguments.first) {
-                complain(advice)
+                Terminal.complain(advice)
             } else {
-                complain(about: error)
+                Terminal.complain(about: error)
             }
             return isWrongUsage(error) ? CommandLineError.exitStatus : 1
         }
@@ -96,21 +71,5 @@ enum Program {
         case ClientError.badAddress, ClientError.configuration: return true
         default: return false
         }
-    }
-
-    /// Prints a message of one line on the standard error. Control characters are escaped, since names in it
-    /// may come from any client.
-    static func complain(_ text: String) { complain(lines: [text]) }
-
-    /// Prints an error; of several errors in the settings each has a line.
-    static func complain(about error: any Error) {
-        complain(lines: (error as? SettingErrors)?.errors.map(\.description) ?? ["\(error)"])
-    }
-
-    private static func complain(lines: [String]) {
-        let text = lines.map(escapingControls).joined(separator: "\n")
-        let isColoured = StandardStream.error.isTerminal
-        let name = isColoured ? "\u{1B}[31mdmq\u{1B}[0m" : "dmq"
-        _ = try? StandardStream.error.write("\(name): \(text)\n")
     }
 }

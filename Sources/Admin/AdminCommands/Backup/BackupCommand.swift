@@ -16,7 +16,7 @@ enum BackupCommand {
             let backup = try await BackupRun(
                 to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client,
                 line.observer)
-            Program.complain(CarriedState.leftBehind(by: .backup))
+            Terminal.complain(CarriedState.leftBehind(by: .backup))
             let stop = try StopRequest {}
             defer { stop.end() }
             let age = command.has("prune") ? command.duration("prune") : nil

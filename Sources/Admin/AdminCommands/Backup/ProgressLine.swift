@@ -13,7 +13,7 @@ final class ProgressLine {
         CopyObserver(
             warn: { [self] text in
                 erase()
-                Program.complain(text)
+                Terminal.complain(text)
             }, progress: show)
     }
 

@@ -31,7 +31,7 @@ enum RestoreCommand {
             restore.mode = given.first?.mode ?? .replaceLost
             restore.allowsIncomplete = command.flag("incomplete")
             restore.discardsLocalRecords = command.flag("discard-local")
-            Program.complain(CarriedState.leftBehind(by: .bucket))
+            Terminal.complain(CarriedState.leftBehind(by: .bucket))
             try await restore.run(archive: command.textIfGiven("archive"), topics: command.texts("topic"))
             try BucketCommand.list(restore.partitions, asJSON: false, output)
             try output.line(
@@ -51,7 +51,7 @@ enum RestoreCommand {
             let line = ProgressLine()
             defer { line.erase() }
             let restore = try RestoreRun(from: command.arguments[0], options, client, line.observer)
-            Program.complain(CarriedState.leftBehind(by: .backup))
+            Terminal.complain(CarriedState.leftBehind(by: .backup))
             let summary = try await restore.run()
             try output.line(
                 "\(ByteCountText.format(summary.byteCount)) written; "

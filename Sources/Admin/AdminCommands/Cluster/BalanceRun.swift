@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -81,7 +82,7 @@ struct BalanceRun {
             }
         }
         let report = BalanceReport(status: status, isDryRun: command.flag("dry-run"))
-        if command.flag("json") { try output.json(report.write) } else { try report.writeText(output) }
+        if command.flag("json") { try output.json(status.write) } else { try report.writeText(output) }
         return !command.flag("wait") || Self.isDone(status)
     }
 

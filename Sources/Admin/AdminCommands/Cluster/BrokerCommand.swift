@@ -93,7 +93,7 @@ enum BrokerCommand {
                     try output.line("broker \(id) \(isDryRun ? command.outcome(done) : done)")
                 }
             } catch {
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             }
         }
@@ -104,7 +104,7 @@ enum BrokerCommand {
         let wasDraining = try await admin.endDrain(of: id)
         let isOnline = try await admin.describeCluster().brokers.contains { $0.id == id }
         if isOnline || !wasDraining { return try await Cordon.remove(id, admin) }
-        Program.complain(
+        Terminal.complain(
             "the drain has ended; if offline broker \(id) has a cordon, run this again when it is back")
     }
 
@@ -120,12 +120,12 @@ enum BrokerCommand {
         let topics = (try? await admin.describeTopics())?.values.compactMap { try? $0.get() } ?? []
         let count = topics.replicaCount(on: id)
         if count > 0 {
-            Program.complain(
+            Terminal.complain(
                 "warning: broker \(id) still has \(counted(count, "replica")), so these partitions lack a "
                     + "copy; move them with dmq broker drain \(id)")
         }
         if (try? await admin.describeQuorum())?.voters.contains(where: { $0.id == id }) == true {
-            Program.complain(
+            Terminal.complain(
                 "warning: node \(id) is still a voter, and counts as one that has failed; give its vote to "
                     + "another node with dmq broker replace \(id) NEW")
         }
@@ -146,7 +146,7 @@ enum BrokerCommand {
         let topics = try await admin.describeTopics().values.compactMap { try? $0.get() }
         let cordoned = await Cordon.brokers(among: cluster.brokers, admin)
         let outage = await admin.lostMajority(cluster)
-        if let outage { Program.complain(outage.line) }
+        if let outage { Terminal.complain(outage.line) }
         var rows: [Row] = []
         for broker in cluster.brokers {
             let isMissing = outage?.nodes.contains(broker.id) ?? false

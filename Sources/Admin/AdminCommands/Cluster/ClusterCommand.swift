@@ -15,80 +15,86 @@ enum ClusterCommand {
         case recoverQuorum = "recover-quorum"
     }
 
-    static let command = Subcommand(description: description) { (action: Action, command) in
-        switch action {
-        case .info: try await withAdmin(command, info)
-        case .format: try await FormatCommand.run(command)
-        case .export:
-            try await ClientOptions.withOutput(command) { client, _ in
-                try await ExportRun(command, client).run()
+    static func command(_ format: Subcommand, _ recoverQuorum: Subcommand) -> Subcommand {
+        let description = CommandDescription(
+            name: "cluster", summary: "Shows the cluster and its health, and manages its controllers.",
+            options: ClientOptions.all + [ClientOptions.json],
+            subcommands: [infoDescription, format.description] + operationDescriptions + [
+                recoverQuorum.description, featuresDescription,
+            ])
+        return Subcommand(description: description) { (action: Action, command) in
+            switch action {
+            case .info: try await withAdmin(command, info)
+            case .format: try await format.run(command)
+            case .export:
+                try await ClientOptions.withOutput(command) { client, _ in
+                    try await ExportRun(command, client).run()
+                }
+            case .health:
+                try await ClientOptions.withClient(command) { try await ClusterHealth.run(command, $0) }
+            case .scrub: try await scrub(command)
+            case .balance: try await balance(command)
+            case .quorum: try await withAdmin(command, showQuorum)
+            case .addController: try await withAdmin(command, addController)
+            case .removeController: try await withAdmin(command, removeController)
+            case .recoverQuorum: try await recoverQuorum.run(command)
+            case .features: try await withAdmin(command, features)
             }
-        case .health: try await ClientOptions.withClient(command) { try await ClusterHealth.run(command, $0) }
-        case .scrub: try await scrub(command)
-        case .balance: try await balance(command)
-        case .quorum: try await withAdmin(command, showQuorum)
-        case .addController: try await withAdmin(command, addController)
-        case .removeController: try await withAdmin(command, removeController)
-        case .recoverQuorum: try await RecoverQuorumCommand.run(command)
-        case .features: try await withAdmin(command, features)
         }
     }
 
     private static let node = CommandArguments("ID", count: 1...1, "the node's ID")
 
-    private static let description = CommandDescription(
-        name: "cluster", summary: "Shows the cluster and its health, and manages its controllers.",
-        options: ClientOptions.all + [ClientOptions.json],
-        subcommands: [
-            CommandDescription(
-                name: "info", summary: "Shows the cluster's ID, its controller and its brokers.",
-                examples: [CommandExample("dmq cluster info -b broker1:9092", "asks broker1")]),
-            FormatCommand.description,
-            ExportRun.description,
-            CommandDescription(
-                name: "health",
-                summary:
-                    "Finds offline brokers, missing voters, full and failed disks, and partitions without a "
-                    + "leader.",
-                examples: [
-                    CommandExample("dmq cluster health && echo fine", "exit status 1 if there is a problem")
-                ]),
-            ScrubRun.description,
-            BalanceRun.description,
-            CommandDescription(
-                name: "quorum", summary: "Shows the leader, voters and observers of the metadata quorum."),
-            CommandDescription(
-                name: "add-controller", summary: "Makes a node a voter of the metadata quorum.",
-                options: [
-                    CommandOption(
-                        "address", .text, placeholder: "HOST:PORT",
-                        summary: "its address for other nodes [the address of its broker]")
-                ], arguments: node,
-                examples: [
-                    CommandExample("dmq cluster add-controller 4", "node 4 runs and has joined the cluster")
-                ]),
-            CommandDescription(
-                name: "remove-controller",
-                summary: "Makes a voter an observer, which still follows the metadata.",
-                options: [DryRun.option], arguments: node,
-                examples: [CommandExample("dmq cluster remove-controller 2", "before node 2 goes for good")]),
-            RecoverQuorumCommand.description,
-            CommandDescription(
-                name: "features",
-                summary: "Shows or changes the levels of features, such as metadata.version.",
-                options: [
-                    CommandOption(
-                        "set", .text, placeholder: "NAME=LEVEL", repeats: true,
-                        summary: "change a level"),
-                    CommandOption(
-                        "downgrade", .flag, summary: "allow lower levels if no metadata is lost"),
-                    CommandOption("dry-run", .flag, summary: "check the new levels and show them"),
-                ],
-                examples: [
-                    CommandExample(
-                        "dmq cluster features --set metadata.version=30 --dry-run",
-                        "checks whether all brokers support it")
-                ]),
+    private static let infoDescription = CommandDescription(
+        name: "info", summary: "Shows the cluster's ID, its controller and its brokers.",
+        examples: [CommandExample("dmq cluster info -b broker1:9092", "asks broker1")])
+
+    private static let operationDescriptions = [
+        ExportRun.description,
+        CommandDescription(
+            name: "health",
+            summary:
+                "Finds offline brokers, missing voters, full and failed disks, and partitions without a "
+                + "leader.",
+            examples: [
+                CommandExample("dmq cluster health && echo fine", "exit status 1 if there is a problem")
+            ]),
+        ScrubRun.description,
+        BalanceRun.description,
+        CommandDescription(
+            name: "quorum", summary: "Shows the leader, voters and observers of the metadata quorum."),
+        CommandDescription(
+            name: "add-controller", summary: "Makes a node a voter of the metadata quorum.",
+            options: [
+                CommandOption(
+                    "address", .text, placeholder: "HOST:PORT",
+                    summary: "its address for other nodes [the address of its broker]")
+            ], arguments: node,
+            examples: [
+                CommandExample("dmq cluster add-controller 4", "node 4 runs and has joined the cluster")
+            ]),
+        CommandDescription(
+            name: "remove-controller",
+            summary: "Makes a voter an observer, which still follows the metadata.",
+            options: [DryRun.option], arguments: node,
+            examples: [CommandExample("dmq cluster remove-controller 2", "before node 2 goes for good")]),
+    ]
+
+    private static let featuresDescription = CommandDescription(
+        name: "features",
+        summary: "Shows or changes the levels of features, such as metadata.version.",
+        options: [
+            CommandOption(
+                "set", .text, placeholder: "NAME=LEVEL", repeats: true,
+                summary: "change a level"),
+            CommandOption(
+                "downgrade", .flag, summary: "allow lower levels if no metadata is lost"),
+            CommandOption("dry-run", .flag, summary: "check the new levels and show them"),
+        ],
+        examples: [
+            CommandExample(
+                "dmq cluster features --set metadata.version=30 --dry-run",
+                "checks whether all brokers support it")
         ])
 
     /// Runs a subcommand that fails only by throwing.

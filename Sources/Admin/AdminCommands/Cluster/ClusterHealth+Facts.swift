@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterRules
 import DMQClient
@@ -32,26 +33,10 @@ extension ClusterHealth.Report {
         facts.integrity = integrity
         facts.fenced = registered.subtracting(cluster.brokers.filter { !$0.isFenced }.map(\.id))
         facts.silent = silentBrokers.mapValues { $0.fact }
-        for directory in directories {
-            facts.storeFailures[directory.broker] = directory.remoteStorage?.failure
-            facts.directories += DirectoryProblem.all(
-                isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
-                totalByteCount: directory.totalByteCount, reserveByteCount: reserves[directory.broker] ?? 0,
-                lostRecordCount: directory.lostRecordCount,
-                trouble: directory.trouble.flatMap { DiskTrouble(rawValue: $0.rawValue) },
-                strayByteCount: directory.strayByteCount
-            ).map { Finding.ofDirectory(directory.path, broker: directory.broker, $0) }
-        }
-        facts.standings = (balance?.brokers ?? []).filter { registered.contains($0.id) }.compactMap {
-            Finding.ofBroker(
-                $0.id, state: $0.state.rawValue, detail: $0.detail, replicaCount: $0.replicaCount)
-        }
-        facts.blockers = (balance?.blockers ?? []).compactMap {
-            Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
-        }
-        if let finding = Finding.ofUnreadableSettings(unreadableSettings) { facts.blockers.append(finding) }
-        facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
-        facts.blockers += Finding.ofQueues(queueProblems)
+        facts.addDirectories(directories, reserves: reserves)
+        facts.addServices(
+            balance: balance, unreadableSettings: unreadableSettings, mirrors: mirrors,
+            queueProblems: queueProblems)
         return facts
     }
 

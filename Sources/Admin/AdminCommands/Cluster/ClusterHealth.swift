@@ -1,6 +1,5 @@
-internal import AdminHTTP
+internal import AdminViews
 import Base
-import Broker
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit

@@ -40,13 +40,13 @@ struct DrainRun {
         let plan = drain.plan
         func complain(_ reason: String, _ partitions: [TopicPartition]) {
             if !partitions.isEmpty {
-                Program.complain("\(reason) \(shortList(partitions, limit: namedCount))")
+                Terminal.complain("\(reason) \(shortList(partitions, limit: namedCount))")
             }
         }
         complain("there is no other broker for", plan.stuck)
         complain("without a leader nothing can be copied of", plan.leaderless)
         if !drain.awaitedBrokers.isEmpty {
-            Program.complain(
+            Terminal.complain(
                 "warning: some moves wait for replicas on offline \(brokerList(drain.awaitedBrokers)); "
                     + "start or drain them too")
         }
@@ -57,7 +57,7 @@ struct DrainRun {
     /// - Returns: whether it would move all of them without an operator.
     static func complainAboutBlockers(of drain: BrokerDrain) -> Bool {
         guard let preview = drain.preview, drain.targets.count < drain.plan.targets.count else { return true }
-        for line in BalanceReport(status: preview).blockerLines { Program.complain(line) }
+        for line in BalanceReport(status: preview).blockerLines { Terminal.complain(line) }
         return !preview.blockers.contains { blocker in
             blocker.reason == "drain"
                 && Finding.ofBlocker(cause: blocker.cause, reason: blocker.reason, message: "", remedy: "")
@@ -83,7 +83,7 @@ struct DrainRun {
                     + "run it again to wait, with a longer --timeout")
         }
         line.erase()
-        for text in BalanceReport(status: status).summary { Program.complain(text) }
+        for text in BalanceReport(status: status).summary { Terminal.complain(text) }
         throw CommandFailure("\(left) cannot leave broker \(broker) for now; the drain goes on when they can")
     }
 
@@ -91,16 +91,16 @@ struct DrainRun {
     private func carryOut(_ drain: BrokerDrain, leftCount: Int) async throws -> Bool {
         // Scripts that do not wait here watch the list of reassignments instead, until it is empty.
         let start = try await drain.begin(atOnce: command.flag("no-wait"))
-        for error in start.refusals { Program.complain("\(error)") }
+        for error in start.refusals { Terminal.complain("\(error)") }
         if start.isUndone {
-            Program.complain("nothing was moved; broker \(broker) takes new replicas as before")
+            Terminal.complain("nothing was moved; broker \(broker) takes new replicas as before")
             return false
         }
         if !command.flag("no-wait") {
             try await Self.wait(for: drain, of: broker, atMost: command.duration("timeout"))
         }
         if !start.refusals.isEmpty {
-            Program.complain("broker \(broker) stays cordoned; dmq broker uncordon \(broker) undoes that")
+            Terminal.complain("broker \(broker) stays cordoned; dmq broker uncordon \(broker) undoes that")
             return false
         }
         let movingCount = drain.plan.targets.count + drain.plan.leaving.count

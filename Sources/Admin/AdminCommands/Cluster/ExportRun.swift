@@ -57,7 +57,7 @@ struct ExportRun {
 
     private func write(_ rows: ClusterRows, to file: ExportFile) throws {
         try file.replace(with: rows)
-        for (subject, reason) in rows.missing { Program.complain("\(subject): \(reason)") }
+        for (subject, reason) in rows.missing { Terminal.complain("\(subject): \(reason)") }
     }
 
     /// Updates the file until a signal. While the cluster cannot be reached the file stays as it is.
@@ -72,7 +72,7 @@ struct ExportRun {
             do {
                 try write(try await ClusterRows(client), to: file)
             } catch let error as ClientError {
-                Program.complain("the file is not current: \(error)")
+                Terminal.complain("the file is not current: \(error)")
             }
         }
     }

@@ -21,7 +21,7 @@ enum LogDirectoriesCommand {
             }
             try output.flush()
             for (broker, error) in answers.failures {
-                Program.complain("the directories of broker \(broker) are not listed: \(error.fact)")
+                Terminal.complain("the directories of broker \(broker) are not listed: \(error.fact)")
             }
             return answers.failures.isEmpty && directories.allSatisfy { $0.fault == nil } ? 0 : 1
         }

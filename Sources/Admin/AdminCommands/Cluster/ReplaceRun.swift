@@ -130,7 +130,7 @@ struct ReplaceRun {
         if !isDryRun { try await ClusterCommand.removeVoter(old, admin) }
         try tell("remove-voter", "node \(old) \(isDryRun ? "would vote" : "votes") no more")
         if let finding = Finding.ofVoters(count: plan.voterCount) {
-            Program.complain("\(finding.text); run \(finding.remedy)")
+            Terminal.complain("\(finding.text); run \(finding.remedy)")
         }
     }
 

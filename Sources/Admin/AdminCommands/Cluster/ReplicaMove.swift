@@ -58,8 +58,8 @@ struct ReplicaMove {
         for partition in chosen {
             switch results[partition] {
             case .success: moving.append(partition)
-            case .failure(let error): Program.complain("\(error)")
-            case nil: Program.complain("\(partition) is missing in the broker's response")
+            case .failure(let error): Terminal.complain("\(error)")
+            case nil: Terminal.complain("\(partition) is missing in the broker's response")
             }
         }
         let isDone = command.flag("no-wait") ? true : try await wait(for: Set(moving), path)

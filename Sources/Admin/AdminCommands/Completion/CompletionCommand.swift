@@ -9,16 +9,18 @@ enum CompletionCommand {
         case bash, zsh, fish, names
     }
 
-    static let command = Subcommand(description: description) { (action: Action, command) in
-        let text =
-            switch action {
-            case .bash: CompletionScript(Program.description).text(.bash)
-            case .zsh: CompletionScript(Program.description).text(.zsh)
-            case .fish: CompletionScript(Program.description).text(.fish)
-            case .names: try await names(command.arguments[0])
-            }
-        try StandardStream.output.write(text)
-        return 0
+    static func command(_ program: @escaping @Sendable () -> CommandDescription) -> Subcommand {
+        Subcommand(description: description) { (action: Action, command) in
+            let text =
+                switch action {
+                case .bash: CompletionScript(program()).text(.bash)
+                case .zsh: CompletionScript(program()).text(.zsh)
+                case .fish: CompletionScript(program()).text(.fish)
+                case .names: try await names(command.arguments[0])
+                }
+            try StandardStream.output.write(text)
+            return 0
+        }
     }
 
     /// The names of a kind, one on each line.

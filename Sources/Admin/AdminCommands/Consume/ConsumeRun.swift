@@ -51,7 +51,7 @@ final class ConsumeRun {
                     }
                     continue
                 }
-                range = try print(records, range)
+                range = try show(records, range)
             } catch let error as ClientError {
                 // The other partitions can still be read.
                 guard let partition = error.partition else { throw error }
@@ -62,10 +62,10 @@ final class ConsumeRun {
         return range.unavailable.isEmpty
     }
 
-    private func print(_ records: FetchedRecords, _ range: ReadingRange) throws -> ReadingRange {
+    private func show(_ records: FetchedRecords, _ range: ReadingRange) throws -> ReadingRange {
         var range = range
         guard let end = range.ends[records.partition] else { return range }
-        range.advance(records.partition, to: try printer.print(records, before: end))
+        range.advance(records.partition, to: try printer.show(records, before: end))
         return range
     }
 
@@ -75,7 +75,7 @@ final class ConsumeRun {
         var reporter = OutageReporter()
         while true {
             if let records = try await consumer.fetch(milliseconds: Self.waitMilliseconds) {
-                _ = try printer.print(records, before: Offset(.max))
+                _ = try printer.show(records, before: Offset(.max))
                 if printer.isDone { return }
             } else {
                 try await reporter.look(at: consumer)

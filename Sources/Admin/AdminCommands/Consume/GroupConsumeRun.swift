@@ -94,7 +94,7 @@ final class GroupConsumeRun {
             if member.mustJoin() { return .rebalance }
             if let records = try await consumer.fetch(milliseconds: ConsumeRun.waitMilliseconds) {
                 let end = range.map { $0.ends[records.partition] ?? .zero } ?? Offset(.max)
-                let position = try printer.print(records, before: end)
+                let position = try printer.show(records, before: end)
                 if end > .zero { positions[records.partition] = position }
                 range?.advance(records.partition, to: position)
             } else if range == nil {

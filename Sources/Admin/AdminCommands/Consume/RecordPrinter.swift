@@ -23,7 +23,7 @@ final class RecordPrinter {
 
     /// Prints records before `end`, and flushes the output.
     /// - Returns: the offset after the last printed record, or the next offset to read if all were printed.
-    func print(_ records: FetchedRecords, before end: Offset) throws -> Offset {
+    func show(_ records: FetchedRecords, before end: Offset) throws -> Offset {
         let stop = try printEach(of: records.partition, before: end) { visit in
             try records.forEach(decompressor) { record, type in visit(record, type, nil) }
         }
@@ -32,7 +32,7 @@ final class RecordPrinter {
 
     /// Prints acquired records, and flushes the output.
     /// - Returns: an offset before which all were printed.
-    func print(_ batch: ShareBatch) throws -> Offset {
+    func show(_ batch: ShareBatch) throws -> Offset {
         try printEach(of: batch.partition, before: Offset(.max)) { visit in
             try batch.forEach(decompressor) { record, type, count in visit(record, type, count) }
         }

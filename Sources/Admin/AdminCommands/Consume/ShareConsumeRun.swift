@@ -25,9 +25,9 @@ struct ShareConsumeRun {
                 if let batch = try await consumer.fetch(
                     milliseconds: Self.waitMilliseconds, recordCount: wanted)
                 {
-                    consumer.accept(batch, before: try printer.print(batch))
+                    consumer.accept(batch, before: try printer.show(batch))
                     do { try await consumer.commit() } catch {
-                        Program.complain("printed records may be delivered again: \(error)")
+                        Terminal.complain("printed records may be delivered again: \(error)")
                     }
                 } else if options.exits, try await isDrained(topics) {
                     return

@@ -118,7 +118,7 @@ enum GroupCommand {
                 .number("coordinator", "coordinator") { $0.coordinator },
             ])
         return try await AbsentCoordinators.report(
-            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Program.complain)
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Terminal.complain)
     }
 
     // MARK: delete
@@ -135,7 +135,7 @@ enum GroupCommand {
                     try await admin.deleteGroup(id)
                 }
             } catch {
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
                 continue
             }
@@ -194,10 +194,10 @@ enum GroupCommand {
                             + command.outcome("deleted"))
                 }
             case .failure(let error):
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             case nil:
-                Program.complain("\(partition) is missing in the broker's response")
+                Terminal.complain("\(partition) is missing in the broker's response")
                 isClean = false
             }
         }

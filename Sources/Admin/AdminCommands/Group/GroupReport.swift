@@ -42,7 +42,7 @@ struct GroupReport {
         for id in command.arguments {
             let group = try await admin.describeGroup(id)
             if group.state == "Dead" {
-                Program.complain("there is no group \(id); dmq group list shows the groups")
+                Terminal.complain("there is no group \(id); dmq group list shows the groups")
                 isClean = false
                 continue
             }

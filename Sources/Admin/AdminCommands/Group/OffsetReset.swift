@@ -88,12 +88,12 @@ struct OffsetReset {
                 Dictionary(offsets, uniquingKeysWith: { first, _ in first }))
         }
         for partition in found.deleted {
-            Program.complain("\(partition) does not exist any more; its offset stays as it is")
+            Terminal.complain("\(partition) does not exist any more; its offset stays as it is")
         }
         var isClean = unavailable.isEmpty && found.deleted.isEmpty
         for change in changes {
             guard case .failure(let error) = results[change.partition] else { continue }
-            Program.complain("\(error)")
+            Terminal.complain("\(error)")
             isClean = false
         }
         try show(changes.filter { !executes || Self.isDone(results[$0.partition]) }, executes)

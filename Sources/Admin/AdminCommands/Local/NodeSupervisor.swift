@@ -86,7 +86,7 @@ final class NodeSupervisor: @unchecked Sendable {
             let child = try ChildProcess(
                 program,
                 ["server", "--listen", "127.0.0.1:\(node.port)", "--data-dir", cluster.dataPath(node.id)]
-                    + ["--\(ServerSettings.ignoreEnvironment)"] + (own + settings).flatMap { ["--set", $0] },
+                    + ["--\(Subcommand.ignoreEnvironment)"] + (own + settings).flatMap { ["--set", $0] },
                 logPath: cluster.logPath(node.id))
             for index in cluster.nodes.indices where cluster.nodes[index].id == node.id {
                 cluster.nodes[index].processID = child.id

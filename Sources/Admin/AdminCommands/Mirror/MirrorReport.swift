@@ -1,4 +1,4 @@
-internal import AdminHTTP
+internal import AdminViews
 import Base
 internal import ClusterTools
 internal import CommandLineKit

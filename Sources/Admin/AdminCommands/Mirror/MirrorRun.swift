@@ -21,7 +21,7 @@ struct MirrorRun {
     var report: MirrorReport { MirrorReport(output: output, isJSON: command.flag("json")) }
 
     private func announceLimits() {
-        if !report.isJSON { Program.complain(CarriedState.leftBehind(by: .mirror)) }
+        if !report.isJSON { Terminal.complain(CarriedState.leftBehind(by: .mirror)) }
     }
 
     private func confirm(_ participle: String) throws {
@@ -53,7 +53,7 @@ struct MirrorRun {
             ])
         try confirm("created")
         if topics.isEmpty {
-            Program.complain("no topic that the mirror may describe matches yet; patterns have * and ?")
+            Terminal.complain("no topic that the mirror may describe matches yet; patterns have * and ?")
         }
     }
 
@@ -64,7 +64,7 @@ struct MirrorRun {
         let before = try await mirror.describe()
         announceLimits()
         for note in before.notes where operation == .promote && note.hasPrefix(TopicPlan.warningPrefix) {
-            Program.complain(note)
+            Terminal.complain(note)
         }
         try await mirror.perform(
             operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
@@ -77,7 +77,7 @@ struct MirrorRun {
                 pollCount += 1
                 // Beyond a few reasons, only the names of partitions and groups vary.
                 for reason in status.blockers where pollCount > Self.quietPollCount && told.count < 10 {
-                    if told.insert(reason).inserted { Program.complain("waiting: \(reason)") }
+                    if told.insert(reason).inserted { Terminal.complain("waiting: \(reason)") }
                 }
                 if topics.isEmpty, status.state != MirrorState.promoted.rawValue { return false }
                 return status.isKnownToAllBrokers
@@ -118,7 +118,7 @@ struct MirrorRun {
             } else {
                 let problems = try await reversal.run(
                     access: access, folder: command.text("save"), report: report.cut)
-                for problem in problems { Program.complain("problem: \(problem)") }
+                for problem in problems { Terminal.complain("problem: \(problem)") }
             }
             await former.close()
         } catch {

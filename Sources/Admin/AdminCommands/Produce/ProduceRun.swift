@@ -92,7 +92,7 @@ final class ProduceRun {
         text.finish { splitter.append($0) }
         try await enqueueComplete()
         if splitter.hasOnlyCarriageReturns {
-            Program.complain(
+            Terminal.complain(
                 "the input has carriage returns and no line feeds: it is one record; -d '\\r' separates there"
             )
         }

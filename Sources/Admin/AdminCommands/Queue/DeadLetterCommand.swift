@@ -122,7 +122,7 @@ struct DeadLetterCommand {
         var originals = OriginalRecords(client)
         var (letterCount, skippedCount) = (0, 0)
         func skip(_ letter: DeadLetter, _ obstacle: Redrive.Obstacle) {
-            Program.complain(obstacle.text(letter))
+            Terminal.complain(obstacle.text(letter))
             skippedCount += 1
         }
         while let entries = try await reader.next() {

@@ -81,7 +81,7 @@ struct QueueCommand {
                 .text("problem", "problem") { $0.figures.problem ?? "" },
             ])
         return try await AbsentCoordinators.report(
-            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Program.complain)
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Terminal.complain)
             && isClean
     }
 
@@ -91,7 +91,7 @@ struct QueueCommand {
         let report = try await QueueReport(group: name, admin, &unavailable)
         unavailable.complain()
         if !report.isComplete {
-            Program.complain("queue \(name): some leaders do not answer; see dmq cluster health")
+            Terminal.complain("queue \(name): some leaders do not answer; see dmq cluster health")
         }
         return (report, unavailable.isEmpty && report.isComplete)
     }

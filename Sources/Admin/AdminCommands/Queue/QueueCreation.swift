@@ -174,10 +174,10 @@ struct QueueCreation {
 
     private func report(_ existing: [String]) throws {
         for topic in existing {
-            Program.complain(
+            Terminal.complain(
                 "topic \(topic) exists, and keeps its partitions, its retention and its cleanup policy")
         }
-        if existing.contains(topic) { Program.complain("a new queue takes all records of \(topic) as jobs") }
+        if existing.contains(topic) { Terminal.complain("a new queue takes all records of \(topic) as jobs") }
         guard command.flag("json") else {
             let word = command.flag("dry-run") ? "can be made" : "made"
             return try output.line(

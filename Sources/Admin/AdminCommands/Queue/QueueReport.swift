@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterTools
 internal import CommandLineKit
@@ -29,13 +30,7 @@ struct QueueReport {
                     json.field("start", offset.startOffset?.rawValue)
                     json.field("lag", offset.lag)
                     json.field("lagMilliseconds", offset.figures?.oldestAgeMilliseconds)
-                    json.field("waiting", offset.figures?.waiting)
-                    json.field("inFlight", offset.figures?.inFlight)
-                    json.field("delayed", offset.figures?.delayed)
-                    json.field("dead", offset.figures?.dead)
-                    json.field("archiving", offset.figures?.archiving)
-                    json.field("blocked", offset.figures?.blocked)
-                    json.field("expired", offset.figures?.expired)
+                    json.recordCounts(offset.figures)
                     json.bytesField("blockingKey", offset.figures?.blockingKey)
                 }
             }

@@ -1,4 +1,4 @@
-internal import AdminHTTP
+internal import AdminViews
 import Base
 internal import ClusterRules
 internal import ClusterTools
@@ -31,7 +31,7 @@ struct GiveUpRun {
     func run(_ status: ScrubStatus, _ client: Client, _ output: Output) async throws {
         let admin = Admin(client)
         let (replicas, warnings) = try await plan(status, client)
-        for warning in warnings { Program.complain(warning) }
+        for warning in warnings { Terminal.complain(warning) }
         if executes, !replicas.isEmpty {
             try await InternalTopics.check(choice.topics.keys.sorted(), command, admin)
             guard warnings.isEmpty || command.flag("force") else {

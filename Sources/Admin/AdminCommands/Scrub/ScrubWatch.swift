@@ -1,4 +1,4 @@
-internal import AdminHTTP
+internal import AdminViews
 internal import KafkaProtocol
 
 /// Decides how long `dmq cluster scrub` waits, and which nodes have not completed their pass.

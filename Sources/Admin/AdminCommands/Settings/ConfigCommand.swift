@@ -105,7 +105,7 @@ enum ConfigCommand {
         try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
         for case (GroupSetting.deadLetterTopic.name, .set(let topic)) in changes {
             if let problem = await QueueCreation.problem(ofLetterTopic: topic, admin) {
-                Program.complain("warning: \(problem)")
+                Terminal.complain("warning: \(problem)")
             }
         }
         if command.flag("json") {

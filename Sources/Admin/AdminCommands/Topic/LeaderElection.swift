@@ -34,7 +34,7 @@ enum LeaderElection {
                 }
             case .failure(let error) where error.code == .electionNotNeeded: continue
             case .failure(let error):
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             }
         }

@@ -133,10 +133,10 @@ enum TopicCommand {
                 }
             case .failure(let error):
                 if error.code == .topicAlreadyExists && command.flag("if-not-exists") { continue }
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             case nil:
-                Program.complain("topic \(name) is missing in the broker's response")
+                Terminal.complain("topic \(name) is missing in the broker's response")
                 isClean = false
             }
         }
@@ -207,7 +207,7 @@ enum TopicCommand {
                     try output.line("topic \(name) \(command.flag("dry-run") ? "can be altered" : "altered")")
                 }
             } catch {
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             }
         }

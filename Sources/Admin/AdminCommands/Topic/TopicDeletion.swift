@@ -31,10 +31,10 @@ enum TopicDeletion {
                 }
             case .failure(let error):
                 if error.code == .unknownTopicOrPartition && command.flag("if-exists") { continue }
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             case nil:
-                Program.complain("topic \(name) is missing in the broker's response")
+                Terminal.complain("topic \(name) is missing in the broker's response")
                 isClean = false
             }
         }

@@ -32,10 +32,10 @@ struct TopicReport {
             switch topics[name] {
             case .success(let topic): try await show(topic, ends, replication)
             case .failure(let error):
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
             case nil:
-                Program.complain("topic \(name) is missing in the broker's response")
+                Terminal.complain("topic \(name) is missing in the broker's response")
                 isClean = false
             }
         }

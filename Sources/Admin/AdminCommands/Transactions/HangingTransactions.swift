@@ -36,7 +36,7 @@ struct HangingTransactions {
         let transactions = try await admin.listTransactions(producerIDs: suspects.map(\.producerID))
         let isComplete = try await AbsentCoordinators.report(
             admin, topic: AbsentCoordinators.ofTransactions, "transactions", transactions.failures,
-            to: Program.complain)
+            to: Terminal.complain)
         guard isComplete else {
             throw CommandFailure(
                 "\(counted(suspects.count, "transaction")) may hang; that is known only when all "

@@ -101,7 +101,7 @@ enum TransactionsCommand {
             ])
         return try await AbsentCoordinators.report(
             admin, topic: AbsentCoordinators.ofTransactions, "transactions", found.failures,
-            to: Program.complain)
+            to: Terminal.complain)
     }
 
     // MARK: describe
@@ -115,7 +115,7 @@ enum TransactionsCommand {
             do throws(ClientError) {
                 found = try await admin.describeTransaction(id)
             } catch {
-                Program.complain("\(error)")
+                Terminal.complain("\(error)")
                 isClean = false
                 continue
             }

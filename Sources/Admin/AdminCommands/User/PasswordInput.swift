@@ -1,11 +1,11 @@
 internal import ClusterTools
-internal import CommandLineKit
+public import CommandLineKit
 import SystemIO
 internal import TextFormats
 
 /// Reads passwords, which are never on a command line: other users of the machine could see them there.
-enum PasswordInput {
-    static let option = CommandOption(
+public enum PasswordInput {
+    public static let option = CommandOption(
         "password-file", .text, placeholder: "FILE",
         summary: "a file with the password in its first line; - for the standard input [asks for it]")
 
@@ -13,7 +13,7 @@ enum PasswordInput {
     private static let maximumByteCount = 4096
 
     /// The password from the file, else typed twice, else from the standard input.
-    static func read(_ command: ParsedCommand, for user: String) throws -> String {
+    public static func read(_ command: ParsedCommand, for user: String) throws -> String {
         if let path = command.textIfGiven(option.name), path != "-" {
             return try read(path: path)
         }
@@ -27,7 +27,9 @@ enum PasswordInput {
     }
 
     /// The password in the first line of a file.
-    static func read(path: String) throws -> String { try firstLine(of: SequentialInput(path: path), path) }
+    public static func read(path: String) throws -> String {
+        try firstLine(of: SequentialInput(path: path), path)
+    }
 
     private static func ask(_ question: String, _ input: SequentialInput) throws -> String {
         try StandardStream.error.write(question)

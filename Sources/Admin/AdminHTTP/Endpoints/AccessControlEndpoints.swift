@@ -1,5 +1,5 @@
+internal import AdminViews
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import Security
 internal import TextFormats

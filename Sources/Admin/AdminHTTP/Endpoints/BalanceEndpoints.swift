@@ -1,4 +1,6 @@
+internal import AdminViews
 internal import Base
+@_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
 internal import TextFormats
 
@@ -100,7 +102,7 @@ enum BalanceEndpoints {
             request.maxMoves = Int32(call.integer("moves"))
             request.topics = call.textIfGiven("topic").map { [$0] }
             let status = try ask(request, call)
-            return HTTPAnswer.json { write(status, &$0) }
+            return HTTPAnswer.json { BalanceStatus(status).write(&$0) }
         }
     }
 
@@ -108,62 +110,5 @@ enum BalanceEndpoints {
         let response = try call.ask(request, version: 0)
         try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "the balancer")
         return response
-    }
-
-    private static func write(_ status: BalanceResponse, _ json: inout JSONText) {
-        json.field("state", status.state)
-        json.field("includesLoad", status.includesLoad)
-        json.field("moveCount", status.moveCount)
-        json.field("runningCount", status.runningCount)
-        json.field("remainingBytes", status.remainingBytes)
-        json.field("remainingMs", status.remainingMilliseconds < 0 ? nil : status.remainingMilliseconds)
-        json.field("copyBytesPerSecond", status.copyBytesPerSecond)
-        json.field(
-            "throttleBytesPerSecond", status.throttleBytesPerSecond < 0 ? nil : status.throttleBytesPerSecond)
-        json.field("placedByHandCount", status.placedByHandCount)
-        json.field("changedCount", status.changedCount)
-        json.array("moves") { json in for move in status.moves { json.object { write(move, &$0) } } }
-        json.array("blockers") { json in
-            for blocker in status.blockers {
-                json.object { json in
-                    json.field("cause", blocker.cause)
-                    json.field("reason", blocker.reason)
-                    json.field("partitionCount", blocker.partitionCount)
-                    json.field("message", blocker.message)
-                    json.field("remedy", blocker.remedy)
-                }
-            }
-        }
-        json.array("brokers") { json in for broker in status.brokers { json.object { write(broker, &$0) } } }
-    }
-
-    private static func write(_ move: BalanceResponse.Move, _ json: inout JSONText) {
-        json.field("topic", move.topic)
-        json.field("partition", move.partitionIndex)
-        json.field("action", move.action)
-        json.field("reason", move.reason)
-        json.field("source", move.sourceID)
-        json.field("target", move.targetID)
-        json.field("sourcePlace", move.sourcePlace)
-        json.field("targetPlace", move.targetPlace)
-        json.field("bytes", move.bytes)
-        json.field("remainingBytes", move.remainingBytes)
-        json.field("isRunning", move.isRunning)
-    }
-
-    private static func write(_ broker: BalanceResponse.Broker, _ json: inout JSONText) {
-        json.field("brokerId", broker.brokerID)
-        json.field("rack", broker.rack)
-        json.field("state", broker.state)
-        json.field("detail", broker.detail)
-        json.field("isDraining", broker.isDraining)
-        json.field("replicaCount", broker.replicaCount)
-        json.field("leaderCount", broker.leaderCount)
-        json.field("bytes", broker.bytes)
-        json.field("bytesInPerSecond", broker.bytesInPerSecond)
-        json.field("bytesOutPerSecond", broker.bytesOutPerSecond)
-        json.field("plannedReplicaCount", broker.plannedReplicaCount)
-        json.field("plannedLeaderCount", broker.plannedLeaderCount)
-        json.field("plannedBytes", broker.plannedBytes)
     }
 }

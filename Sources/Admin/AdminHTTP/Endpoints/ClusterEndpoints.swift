@@ -1,4 +1,3 @@
-internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
@@ -29,7 +28,7 @@ enum ClusterEndpoints {
             answer: .json(.object([SchemaField("brokers", .list(.named("Broker")))]))
         ) { call throws(RequestRefusal) in
             let cluster = try describe(call)
-            let known = try call.node().controllerStatus()?.brokers ?? [:]
+            let known = try call.node().controller()?.registrations ?? [:]
             return HTTPAnswer.json { json in
                 json.array("brokers") { json in
                     for broker in cluster.brokers { json.object { write(broker, known, call, &$0) } }
@@ -42,7 +41,7 @@ enum ClusterEndpoints {
             answer: .json(.named("Broker")), refusals: [404]
         ) { call throws(RequestRefusal) in
             let id = call.integer("id")
-            let known = try call.node().controllerStatus()?.brokers ?? [:]
+            let known = try call.node().controller()?.registrations ?? [:]
             guard let broker = try describe(call).brokers.first(where: { $0.brokerID == id }) else {
                 throw .notFound(
                     "There is no broker \(id).", hint: "GET /api/v1/metadata/brokers lists what there is.")
@@ -137,7 +136,7 @@ enum ClusterEndpoints {
     private static func heartbeat(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         try call.checkController()
         let id = Int32(call.integer("brokerId"))
-        guard let known = try call.node().controllerStatus()?.brokers[id] else {
+        guard let known = try call.node().controller()?.registrations[id] else {
             throw .notFound(
                 "There is no broker \(id).", hint: "POST /api/v1/metadata/brokers makes it known.")
         }
@@ -168,7 +167,7 @@ enum ClusterEndpoints {
         let (cluster, quorum) = (try describe(call), try RaftEndpoints.quorum(call))
         let topics = try TopicEndpoints.describeAll(call)
         let counts = try TopicEndpoints.underReplicatedCounts(call)
-        let known = try call.node().controllerStatus()?.brokers ?? [:]
+        let known = try call.node().controller()?.registrations ?? [:]
         let url = try controllerURL(cluster, quorum, call)
         return HTTPAnswer.json { json in
             json.field("clusterId", cluster.clusterID)
@@ -195,7 +194,7 @@ enum ClusterEndpoints {
         if let broker = cluster.brokers.first(where: { $0.brokerID == quorum.leaderID }) {
             return "http://\(broker.host):\(broker.port)"
         }
-        guard let status = try call.node().controllerStatus(), status.leaderID == quorum.leaderID else {
+        guard let status = try call.node().controller(), status.leaderID == quorum.leaderID else {
             return nil
         }
         return status.leaderAddress.map { "http://\($0)" }
@@ -210,7 +209,7 @@ enum ClusterEndpoints {
     }
 
     static func write(
-        _ broker: Broker, _ known: [Int32: BrokerStatus], _ call: Call, _ json: inout JSONText
+        _ broker: Broker, _ known: [Int32: any BrokerFacts], _ call: Call, _ json: inout JSONText
     ) {
         json.field("brokerId", broker.brokerID)
         json.field("host", broker.host)

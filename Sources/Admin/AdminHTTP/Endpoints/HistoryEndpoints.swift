@@ -1,7 +1,5 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
-internal import Settings
 internal import TextFormats
 
 /// The last hour of the cluster, added up from the histories of its brokers.
@@ -52,14 +50,21 @@ enum HistoryEndpoints {
 
     private static func history(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         try call.checkMayDescribeCluster()
+        let type = try call.node().historyType
+        return try sum(of: type, call)
+    }
+
+    private static func sum<Point: HistoryPoint>(of type: Point.Type, _ call: Call) throws(RequestRefusal)
+        -> HTTPAnswer
+    {
         let now = call.timestamp
-        let since = max(call.integerIfGiven("since") ?? 0, now - HistorySample.keptMilliseconds)
+        let since = max(call.integerIfGiven("since") ?? 0, now - Point.keptMilliseconds)
         let (answers, silent) = try askBrokers(since: since, call)
-        var points: [Int64: HistorySample] = [:]
+        var points: [Int64: Point] = [:]
         var (included, unsupported, missing) = ([Int32](), [Int32](), silent)
         for (broker, response) in answers {
             guard let numbers = HistoryField.numbers(in: response.unknownTaggedFields),
-                let samples = HistorySample.samples(in: numbers)
+                let samples = Point.samples(in: numbers)
             else {
                 if response.errorCode == .none { unsupported.append(broker) } else { missing.append(broker) }
                 continue
@@ -71,7 +76,7 @@ enum HistoryEndpoints {
             }
         }
         return HTTPAnswer.json { json in
-            json.field("intervalMs", HistorySample.intervalMilliseconds)
+            json.field("intervalMs", Point.intervalMilliseconds)
             json.field("timestamp", now)
             json.array("brokers") { json in for id in included.sorted() { json.value(id) } }
             json.array("missingBrokers") { json in for id in missing.sorted() { json.value(id) } }
@@ -94,8 +99,8 @@ enum HistoryEndpoints {
             wanted == nil || wanted == broker ? request : nil
         }
         var answers = others.answers
-        let own = try call.node().configuration
-        if own.roles.contains(.broker), wanted == nil || wanted == own.nodeID {
+        let own = try call.node()
+        if own.isBroker, wanted == nil || wanted == own.nodeID {
             answers.append((own.nodeID, try call.ask(request, version: 0)))
         }
         if let wanted, answers.isEmpty, others.missing.isEmpty {
@@ -105,8 +110,8 @@ enum HistoryEndpoints {
         return (answers, others.missing)
     }
 
-    private static func write(_ point: HistorySample, _ json: inout JSONText) {
-        let seconds = Double(HistorySample.intervalMilliseconds) / 1000
+    private static func write<Point: HistoryPoint>(_ point: Point, _ json: inout JSONText) {
+        let seconds = Double(Point.intervalMilliseconds) / 1000
         json.field("timestamp", point.timestamp)
         json.field("brokerCount", point.partCount)
         json.field("bytesInPerSecond", Double(point.bytesIn) / seconds)

@@ -1,5 +1,3 @@
-internal import Broker
-
 /// What the node measures, for Prometheus.
 enum MetricsEndpoints {
     static let all = [
@@ -12,33 +10,8 @@ enum MetricsEndpoints {
     private static func metrics(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         // The page has the names and the traffic of all topics and groups.
         try call.checkMayDescribeCluster()
-        let node = try call.node()
-        guard let metrics = NodeMetrics(of: node) else { throw .stopping }
-        var page = MetricsPage()
-        metrics.write(to: &page)
-        write(call.server, &page)
-        if let dropped = node.droppedAuditLineCount {
-            page.write(
-                "dmq_audit_lines_dropped_total", .counter,
-                "lines of the audit log that dmq.audit.topic does not have", dropped)
-        }
+        guard let page = try call.node().metricsPage(with: call.server) else { throw .stopping }
         return HTTPAnswer(
-            status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8", body: page.bytes)
-    }
-
-    /// The HTTP interface itself.
-    private static func write(_ server: AdminServer, _ page: inout MetricsPage) {
-        page.write(
-            "dmq_http_requests_total", .counter, "HTTP requests answered", server.counters.requestCount)
-        page.write(
-            "dmq_http_errors_total", .counter, "HTTP requests answered with a status of 500 or more",
-            server.counters.errorCount)
-        page.write(
-            "dmq_http_connections_refused_total", .counter, "HTTP connections above dmq.http.max.connections",
-            server.counters.refusedConnectionCount)
-        page.write("dmq_http_connections", .gauge, "HTTP connections", server.connectionCount)
-        page.write(
-            "dmq_http_requests_in_progress", .gauge, "HTTP requests being answered, this one among them",
-            server.requestsInProgress)
+            status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8", body: page)
     }
 }

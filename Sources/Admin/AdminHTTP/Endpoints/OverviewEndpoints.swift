@@ -1,9 +1,11 @@
+internal import AdminViews
 internal import Base
-internal import Broker
 internal import ClusterRules
+internal import DMQClient
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
+internal import Transport
 
 /// The state of the cluster on one page, with its problems.
 enum OverviewEndpoints {
@@ -64,14 +66,14 @@ enum OverviewEndpoints {
         let examination = try ClusterExamination(call)
         let (cluster, quorum) = (examination.cluster, examination.quorum)
         let node = try call.node()
-        guard let status = node.status(), let replication = node.replicationStatus() else { throw .stopping }
+        guard let status = node.activity(), let partitions = node.partitionCounts() else { throw .stopping }
         let advice = FeatureAdvice.all(
             levels: status.controller?.features ?? [:], brokerCount: cluster.brokers.count)
-        let known = status.controller?.brokers ?? [:]
-        func sum(_ value: (LaneStatus) -> Int) -> Int { status.lanes.reduce(0) { $0 + value($1) } }
+        let known = status.controller?.registrations ?? [:]
+        func sum(_ value: (LaneCounters) -> Int) -> Int { status.lanes.reduce(0) { $0 + value($1) } }
         return HTTPAnswer.json { json in
             json.field("clusterId", cluster.clusterID)
-            json.field("nodeId", node.configuration.nodeID)
+            json.field("nodeId", node.nodeID)
             json.field("release", Release.version)
             json.field("timestamp", call.timestamp)
             json.field("controllerId", quorum.leaderID)
@@ -84,11 +86,11 @@ enum OverviewEndpoints {
                 for directory in examination.directories { json.object { write(directory, &$0) } }
             }
             json.field("topicCount", status.controller?.topicCount ?? 0)
-            json.field("partitionCount", replication.cluster.total)
-            json.field("connectionCount", sum { $0.counters.connections.value })
-            json.field("requestCount", sum { $0.counters.requests.value })
-            json.field("receivedBytes", sum { $0.counters.bytesIn.value })
-            json.field("sentBytes", sum { $0.counters.bytesOut.value })
+            json.field("partitionCount", partitions.total)
+            json.field("connectionCount", sum { $0.connections.value })
+            json.field("requestCount", sum { $0.requests.value })
+            json.field("receivedBytes", sum { $0.bytesIn.value })
+            json.field("sentBytes", sum { $0.bytesOut.value })
             json.array("unreachableNodes") { json in for id in examination.unreachable { json.value(id) } }
             write(examination.diagnosis, advice, &json)
         }
@@ -125,12 +127,12 @@ enum OverviewEndpoints {
         }
     }
 
-    private static func write(_ directory: ClusterExamination.Directory, _ json: inout JSONText) {
+    private static func write(_ directory: LogDirectoryDescription, _ json: inout JSONText) {
         json.field("broker", directory.broker)
-        json.field("path", directory.result.logDir)
-        json.field("isOffline", directory.isOffline)
+        json.field("path", directory.path)
+        json.field("isOffline", directory.fault != nil)
         json.field("trouble", directory.trouble.map { "\($0)".uppercased() })
-        json.field("freeBytes", directory.result.usableBytes < 0 ? nil : directory.result.usableBytes)
-        json.field("totalBytes", directory.result.totalBytes < 0 ? nil : directory.result.totalBytes)
+        json.field("freeBytes", directory.usableByteCount)
+        json.field("totalBytes", directory.totalByteCount)
     }
 }

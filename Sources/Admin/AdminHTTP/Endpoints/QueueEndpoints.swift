@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
@@ -192,13 +193,7 @@ enum QueueEndpoints {
     private static func write(_ figures: QueueFigures?, _ json: inout JSONText) {
         guard let figures else { return json.nullField("records") }
         json.object("records") { json in
-            json.field("waiting", figures.waiting)
-            json.field("inFlight", figures.inFlight)
-            json.field("delayed", figures.delayed)
-            json.field("dead", figures.dead)
-            json.field("archiving", figures.archiving)
-            json.field("blocked", figures.blocked)
-            json.field("expired", figures.expired)
+            json.recordCounts(figures)
             json.field("oldestAgeMs", figures.oldestAgeMilliseconds)
         }
     }

@@ -46,7 +46,7 @@ enum RaftEndpoints {
     typealias Quorum = DescribeQuorumResponse.PartitionData
 
     static func quorum(_ call: Call) throws(RequestRefusal) -> Quorum {
-        guard let own = try call.node().controllerStatus() else { throw .stopping }
+        guard let own = try call.node().controller() else { throw .stopping }
         // Without a leader, which is when operators most need this, the node reports its local view.
         let localView = Quorum(
             leaderID: -1, leaderEpoch: LeaderEpoch(own.epoch), highWatermark: Offset(own.committedOffset),
@@ -81,9 +81,9 @@ enum RaftEndpoints {
 
     private static func status(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let node = try call.node()
-        let own = node.configuration.nodeID
+        let own = node.nodeID
         let quorum = try quorum(call)
-        let applied = node.controllerStatus()?.committedOffset
+        let applied = node.controller()?.committedOffset
         let isLeader = quorum.leaderID == own
         let isVoter = quorum.currentVoters.contains { $0.replicaID == own }
         // Without a leader there are no times of fetches.

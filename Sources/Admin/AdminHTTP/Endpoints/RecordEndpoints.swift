@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO

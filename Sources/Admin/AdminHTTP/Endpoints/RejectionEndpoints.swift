@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 
 /// Requests, logins and connections that this node has refused.
 enum RejectionEndpoints {
@@ -10,7 +9,7 @@ enum RejectionEndpoints {
             answer: .json(.object([SchemaField("rejections", .list(.named("Rejection")))]))
         ) { call throws(RequestRefusal) in
             try call.checkMayDescribeCluster()
-            guard let rejections = try call.node().recentRejections() else { throw .stopping }
+            guard let rejections = try call.node().rejections() else { throw .stopping }
             return HTTPAnswer.json { json in
                 json.array("rejections") { json in
                     for rejection in rejections {

@@ -1,5 +1,4 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -98,7 +97,7 @@ enum ReplicationEndpoints {
         let node = try call.node()
         let counts =
             seesCluster
-            ? node.replicationStatus()?.cluster : node.partitionCounts(ofTopics: topics.compactMap(\.name))
+            ? node.partitionCounts() : node.partitionCounts(ofTopics: topics.compactMap(\.name))
         guard let counts else { throw .stopping }
         let places = topics.flatMap { topic in
             topic.partitions.map {

@@ -107,7 +107,7 @@ enum SettingEndpoints {
     /// Only a broker itself knows the settings in its file.
     private static func ofBroker(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let id = Int32(call.integer("id"))
-        let own = try call.node().configuration.nodeID
+        let own = try call.node().nodeID
         // This node checks the caller's permission, which another broker cannot.
         let settings = try settings(brokerType, "\(own)", "settings of broker \(id)", call)
         if id == own { return write(settings) }

@@ -1,5 +1,6 @@
+internal import AdminViews
 internal import Base
-internal import Broker
+@_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -32,55 +33,21 @@ enum TierEndpoints {
         SchemaField("errors", .count), SchemaField("failure", .orNull(.text), "null: the store works"),
     ])
 
-    private typealias Partition = DescribeLogDirsResponse.DescribeLogDirsPartition
-
     private static func describe(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let topic = try TopicEndpoints.describe(call.text("topic"), call)
         let name = topic.name ?? ""
-        let requests: [Int32: DescribeLogDirsRequest] = Dictionary(grouping: topic.partitions, by: \.leaderID)
-            .mapValues {
-                DescribeLogDirsRequest(topics: [.init(topic: name, partitions: $0.map(\.partitionIndex))])
-            }
+        let led = Dictionary(grouping: topic.partitions, by: \.leaderID).mapValues {
+            $0.map(\.partitionIndex)
+        }
+        let requests = led.mapValues { DescribeLogDirsRequest(topics: [.init(topic: name, partitions: $0)]) }
         // This node checks the caller's permission, also if it leads nothing.
-        let node = try call.node().configuration.nodeID
+        let node = try call.node().nodeID
         let own = try call.ask(requests[node] ?? DescribeLogDirsRequest(topics: []), version: 4)
         try RequestRefusal.check(own.errorCode, subject: "the cluster")
-        var responses: [Int32: DescribeLogDirsResponse] = requests[node] == nil ? [:] : [node: own]
         let others = try call.askOthers(version: 4) { requests[$0] }
-        for (broker, response) in others.answers { responses[broker] = response }
-        let partitions: [Partition] = responses.values.flatMap(\.results).flatMap(\.topics).flatMap(
-            \.partitions)
-        return HTTPAnswer.json { json in
-            json.array("tiers") { json in
-                for partition in partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex }) {
-                    write(partition, &json)
-                }
-            }
-            json.array("stores") { json in
-                for (broker, response) in responses.sorted(by: { $0.key < $1.key }) {
-                    guard let report = RemoteStorageReport(response.unknownTaggedFields) else { continue }
-                    json.object { json in
-                        json.field("broker", broker)
-                        json.field("requests", report.requestCount)
-                        json.field("errors", report.errorCount)
-                        json.field("failure", report.failure)
-                    }
-                }
-            }
+        let directories = (others.answers + [(node, own)]).flatMap {
+            LogDirectoryDescription.all(in: $0.response, broker: $0.broker)
         }
-    }
-
-    private static func write(_ partition: Partition, _ json: inout JSONText) {
-        guard let report = RemoteLogReport(partition.unknownTaggedFields) else { return }
-        json.object { json in
-            json.field("partition", partition.partitionIndex)
-            json.field("localBytes", partition.partitionSize)
-            json.field("remoteBytes", report.byteCount)
-            json.field("remoteSegments", report.segmentCount)
-            json.field("localStartOffset", report.localStartOffset.rawValue)
-            json.field("remoteEndOffset", report.endOffset.rawValue)
-            json.field("uploadLagBytes", report.lagByteCount)
-            json.field("uploadLagMs", report.lagMilliseconds)
-        }
+        return HTTPAnswer.json { TopicTiers(of: name, led: led, in: directories).write(&$0) }
     }
 }

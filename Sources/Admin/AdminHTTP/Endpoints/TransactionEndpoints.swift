@@ -1,5 +1,5 @@
+internal import AdminViews
 internal import Base
-internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -55,7 +55,7 @@ enum TransactionEndpoints {
     private static func describe(
         _ ids: [String], _ call: Call
     ) throws(RequestRefusal) -> (found: [Transaction], missing: [Int32]) {
-        let ownID = try call.node().configuration.nodeID
+        let ownID = try call.node().nodeID
         let own = try call.ask(DescribeTransactionsRequest(transactionalIDs: ids), version: 0)
             .transactionStates
         var found: [Transaction] = own.filter { $0.errorCode != .notCoordinator }.map { (ownID, $0) }

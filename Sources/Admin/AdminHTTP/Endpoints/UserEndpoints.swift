@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import Base
 internal import KafkaProtocol
 internal import Security

@@ -1,6 +1,6 @@
 internal import Base
-internal import Broker
 internal import KafkaProtocol
+internal import Queues
 internal import RecordFormat
 internal import SystemIO
 
@@ -53,7 +53,7 @@ final class QueueAcknowledger {
         }
         return ShareAcknowledgeRequest(
             groupID: call.text("group"), memberID: "\(delivery.member)",
-            shareSessionEpoch: ShareFetchRequest.sessionlessEpoch,
+            shareSessionEpoch: ShareSessions.sessionlessEpoch,
             isRenewAck: receipts.contains { types[$0] == .renew },
             topics: [
                 .init(topicID: topicIDs[delivery.partition.topic] ?? TopicID.none, partitions: [partition])

@@ -1,6 +1,7 @@
+internal import AdminViews
 internal import Base
-internal import Broker
 internal import KafkaProtocol
+internal import Queues
 internal import RecordFormat
 internal import SystemIO
 internal import TextFormats
@@ -96,7 +97,7 @@ final class QueueReceiver {
     private func request(_ partitions: [Int32], waitMilliseconds: Int64) -> ShareFetchRequest {
         let limit = Int32(call.integer("limit"))
         return ShareFetchRequest(
-            groupID: group, memberID: "\(member)", shareSessionEpoch: ShareFetchRequest.sessionlessEpoch,
+            groupID: group, memberID: "\(member)", shareSessionEpoch: ShareSessions.sessionlessEpoch,
             maxWaitMilliseconds: Int32(waitMilliseconds), minBytes: 1,
             maxBytes: Int32(call.integer("maxBytes")),
             maxRecords: limit, batchSize: limit, shareAcquireMode: 1,

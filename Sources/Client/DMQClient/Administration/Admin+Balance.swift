@@ -139,7 +139,7 @@ extension Admin {
 
 extension BalanceStatus {
     /// States of later releases are read as the most harmless ones that promise nothing.
-    init(_ response: BalanceResponse) {
+    @_spi(Commands) public init(_ response: BalanceResponse) {
         state = BalancerState(rawValue: response.state) ?? .waiting
         includesLoad = response.includesLoad
         moveCount = Int(response.moveCount)

@@ -1,5 +1,5 @@
 internal import Base
-internal import KafkaProtocol
+public import KafkaProtocol
 internal import NodeLinks
 public import RecordFormat
 
@@ -35,9 +35,7 @@ extension Admin {
                 Self.failure(.describeLogDirs, name, "log directories", response.errorCode, nil)
             },
             { response, _ in
-                let store = RemoteStorageReport(response.unknownTaggedFields)
-                return response.results.map { LogDirectoryDescription($0, broker: broker, store: store) }
-                    .sorted { $0.path < $1.path }
+                LogDirectoryDescription.all(in: response, broker: broker).sorted { $0.path < $1.path }
             })
     }
 
@@ -65,6 +63,12 @@ extension Admin {
 }
 
 extension LogDirectoryDescription {
+    /// The directories in a broker's response, in its order.
+    @_spi(Commands) public static func all(in response: DescribeLogDirsResponse, broker: Int32) -> [Self] {
+        let store = RemoteStorageReport(response.unknownTaggedFields)
+        return response.results.map { Self($0, broker: broker, store: store) }
+    }
+
     init(
         _ result: DescribeLogDirsResponse.DescribeLogDirsResult, broker: Int32,
         store: RemoteStorageReport? = nil

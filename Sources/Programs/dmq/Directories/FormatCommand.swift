@@ -1,3 +1,4 @@
+internal import AdminCommands
 import Base
 import Broker
 internal import ClusterTools

@@ -1,3 +1,4 @@
+internal import AdminCommands
 import Broker
 internal import ClusterTools
 internal import FoundationEssentials

@@ -6,6 +6,9 @@ enum ServerBanner {
         var lines = ["dmq node \(node.configuration.nodeID), cluster \(node.clusterID)"]
         for listener in node.listeners { lines.append("  \(listener.name) on \(listener.address)") }
         for path in node.configuration.directoryPaths { lines.append("  data in \(path)") }
+        #if DEBUG
+        lines.append("  debug build: not for measuring, a release build is many times faster")
+        #endif
         if let address = node.listeners.first?.address {
             let host = address.host.description
             let isEverywhere = host == "::" || host == "0.0.0.0"

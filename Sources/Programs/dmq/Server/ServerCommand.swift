@@ -1,3 +1,4 @@
+internal import AdminCommands
 import AdminHTTP
 import Base
 import Broker
@@ -55,7 +56,7 @@ enum ServerCommand {
                 return 0
             }
         } catch {
-            Program.complain(about: error)
+            Terminal.complain(about: error)
             return CommandLineError.exitStatus
         }
         let logger = Logger(
@@ -83,10 +84,10 @@ enum ServerCommand {
             }
             return serve(configuration, settings, configFile: command.textIfGiven("config"), logger)
         } catch let error as SettingErrors {
-            Program.complain(about: error)
+            Terminal.complain(about: error)
             return CommandLineError.exitStatus
         } catch {
-            Program.complain(about: error)
+            Terminal.complain(about: error)
             return 1
         }
     }
@@ -108,7 +109,7 @@ enum ServerCommand {
         do {
             stopSignals = try StopSignals.catchAll()
         } catch {
-            Program.complain(about: error)
+            Terminal.complain(about: error)
             return 1
         }
         if let path = configFile, settings.hasSecrets, PosixFileSystem.isReadableByOthers(path) {
@@ -133,7 +134,7 @@ enum ServerCommand {
             }
             try node.start()
         } catch {
-            Program.complain(about: error)
+            Terminal.complain(about: error)
             return 1
         }
         http?.begin(node)

@@ -1,3 +1,4 @@
+internal import AdminCommands
 import Broker
 internal import CommandLineKit
 import Settings
@@ -15,7 +16,6 @@ struct ServerSettings {
     /// `--default-data-dir`, unless the file or an option names the log directories.
     private let defaultDirectory: String?
 
-    static let ignoreEnvironment = "ignore-environment"
     private static let directoryKeys = EnvironmentSettings.keys(like: BrokerSettings.logDirectories.name)
 
     /// What a node is told before it starts.
@@ -39,7 +39,8 @@ struct ServerSettings {
             "default-data-dir", .text, placeholder: "PATH",
             summary: "directory for the data if no file, option or variable names one"),
         CommandOption(
-            ignoreEnvironment, .flag, summary: "take no settings from DMQ_*, KAFKA_* and CLUSTER_ID"),
+            Subcommand.ignoreEnvironment, .flag,
+            summary: "take no settings from DMQ_*, KAFKA_* and CLUSTER_ID"),
     ]
 
     init(_ command: ParsedCommand, readsEnvironment: Bool = true) throws {
@@ -74,7 +75,7 @@ struct ServerSettings {
         func givenKeys() -> [String] {
             options + Array(SettingsReview(file: file).values.texts(in: .file).keys)
         }
-        let isIgnored = !readsEnvironment || command.flag(Self.ignoreEnvironment)
+        let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
         environment = EnvironmentSettings(
             isIgnored ? [:] : ProcessEnvironment.all, reportsMountedFiles: !isIgnored && file == nil,
             givenKeys: givenKeys())

@@ -1,9 +1,9 @@
 internal import CommandLineKit
 
 /// Options of Kafka's command-line tools that `dmq` does not have, and what to write instead.
-enum KafkaOptions {
+public enum KafkaOptions {
     /// The message for an unknown option that is one of Kafka's; nil for other errors.
-    static func advice(_ error: any Error, command: String?) -> String? {
+    public static func advice(_ error: any Error, command: String?) -> String? {
         guard case CommandLineError.unknownOption(let option, _) = error else { return nil }
         if command == "topic", ["--config", "--consumer.config", "--producer.config"].contains(option) {
             return "unknown option \(option); \(TopicCommand.propertiesHint)"

@@ -1,0 +1,71 @@
+internal import Base
+internal import CommandLineKit
+internal import SystemIO
+public import TextFormats
+
+/// The standard output with a buffer.
+public final class Output {
+    private static let blockByteCount = 64 << 10
+
+    private let buffer = IOBuffer(byteCount: 2 * blockByteCount)
+    private var filled = 0
+
+    public init() {}
+
+    /// Writes one line. Control characters are escaped, since names in it may come from any client.
+    public func line(_ text: String) throws { try write(Array((escapingControls(text) + "\n").utf8)) }
+
+    /// Writes bytes as they are: records, and tables, which have escaped their cells.
+    public func write(_ bytes: [UInt8]) throws {
+        var written = 0
+        while written < bytes.count {
+            let count = min(bytes.count - written, buffer.byteCount - filled)
+            buffer.copy(bytes.span.bytes.extracting(written..<(written + count)), to: filled)
+            filled += count
+            written += count
+            if filled >= Self.blockByteCount { try flush() }
+        }
+    }
+
+    public func flush() throws {
+        let count = filled
+        filled = 0
+        if count > 0 { try StandardStream.output.write(buffer, byteCount: count) }
+    }
+
+    /// Writes one JSON object as a line.
+    public func json(_ body: (inout JSONText) -> Void) throws {
+        var json = JSONText()
+        json.object(body)
+        try line(json.text)
+    }
+}
+
+extension TextTable {
+    /// The lines of the table, with a bold title on a terminal.
+    var shown: String {
+        var lines = self.lines
+        if StandardStream.output.isTerminal, let title = lines.first {
+            lines[0] = "\u{1B}[1m\(title)\u{1B}[0m"
+        }
+        return lines.joined(separator: "\n") + "\n"
+    }
+}
+
+/// Bytes of a record as JSON: text if they are UTF-8, otherwise hexadecimal digits under another name.
+extension JSONText {
+    mutating func bytesField(_ name: String, _ bytes: [UInt8]?) {
+        guard let bytes else { return nullField(name) }
+        if let text = String(validating: bytes, as: UTF8.self) {
+            field(name, text)
+        } else {
+            field(name + "Hex", Self.hexadecimal(bytes))
+        }
+    }
+
+    static func hexadecimal(_ bytes: [UInt8]) -> String {
+        let digits = Array("0123456789abcdef".utf8)
+        return String(
+            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+    }
+}

@@ -1,0 +1,37 @@
+public import ClusterRules
+public import DMQClient
+public import KafkaProtocol
+
+/// Turns responses into the findings of `dmq cluster health`, the REST interface and the console.
+extension ClusterFacts {
+    /// - Parameter reserves: `dmq.disk.reserve.bytes` of each broker.
+    public mutating func addDirectories(_ directories: [LogDirectoryDescription], reserves: [Int32: Int64]) {
+        for directory in directories {
+            storeFailures[directory.broker] = directory.remoteStorage?.failure
+            self.directories += DirectoryProblem.all(
+                isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
+                totalByteCount: directory.totalByteCount, reserveByteCount: reserves[directory.broker] ?? 0,
+                lostRecordCount: directory.lostRecordCount,
+                trouble: directory.trouble.flatMap { DiskTrouble(rawValue: $0.rawValue) },
+                strayByteCount: directory.strayByteCount
+            ).map { Finding.ofDirectory(directory.path, broker: directory.broker, $0) }
+        }
+    }
+
+    /// Adds the problems that the balancer, the stored settings, the mirrors and the queues report.
+    public mutating func addServices(
+        balance: BalanceStatus?, unreadableSettings: String?, mirrors: [ManageMirrorResponse.Status],
+        queueProblems: [(group: String, problem: String)]
+    ) {
+        standings += (balance?.brokers ?? []).filter { brokers.contains($0.id) }.compactMap {
+            Finding.ofBroker(
+                $0.id, state: $0.state.rawValue, detail: $0.detail, replicaCount: $0.replicaCount)
+        }
+        blockers += (balance?.blockers ?? []).compactMap {
+            Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
+        }
+        if let finding = Finding.ofUnreadableSettings(unreadableSettings) { blockers.append(finding) }
+        blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
+        blockers += Finding.ofQueues(queueProblems)
+    }
+}
