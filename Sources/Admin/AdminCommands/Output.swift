@@ -27,6 +27,7 @@ public final class Output {
         }
     }
 
+    /// Writes the buffered bytes to the standard output.
     public func flush() throws {
         let count = filled
         filled = 0

@@ -2,7 +2,7 @@ internal import Base
 internal import Settings
 internal import SystemIO
 
-/// Messages for the person who runs a command.
+/// Prints the errors and warnings of commands.
 public enum Terminal {
     /// Prints a message of one line on the standard error. Control characters are escaped, since names in it
     /// may come from any client.
