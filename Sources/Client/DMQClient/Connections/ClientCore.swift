@@ -187,7 +187,7 @@ final class ClientCore: @unchecked Sendable {
     /// time-outs double with each attempt, because all brokers may be slow.
     func attemptLimits(_ number: Int) -> (milliseconds: Int64, connectMilliseconds: Int64)? {
         if max(bootstrap.count, metadata.brokers.count) < 2 { return nil }
-        let milliseconds = configuration.unavailableMilliseconds << min(number, 16)
+        let milliseconds = Backoff(first: configuration.unavailableMilliseconds).pause(after: number)
         return (milliseconds, milliseconds / 3)
     }
 
@@ -236,7 +236,7 @@ final class ClientCore: @unchecked Sendable {
         refusal: @escaping (Request.Response, String) -> ClientError? = { _, _ in nil },
         _ completion: @escaping (Result<Answer<Request.Response>, ClientError>) -> Void
     ) {
-        RepeatedCall(self, request, choice, versions, adapt, limits, refusal, completion).attempt()
+        RepeatedCall(self, request, .shared(choice), versions, adapt, limits, refusal, completion).attempt()
     }
 
     // MARK: The end

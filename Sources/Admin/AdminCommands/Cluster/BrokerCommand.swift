@@ -1,0 +1,175 @@
+internal import ClusterRules
+internal import ClusterTools
+internal import CommandLineKit
+import DMQClient
+import RecordFormat
+import SystemIO
+
+/// `dmq broker`: shows brokers, and prepares them for maintenance.
+enum BrokerCommand {
+    private enum Action: String, CommandAction {
+        case list, cordon, uncordon, drain, replace, unregister
+        case moveLogs = "move-logs"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command) { client, output in
+            let admin = Admin(client)
+            let ids = try command.arguments.map { try nodeID($0) }
+            switch action {
+            case .list: return try await list(command, admin, output)
+            case .cordon:
+                return try await forEach(ids, command, output, "cordoned") { try await Cordon.add($0, admin) }
+            case .uncordon:
+                return try await forEach(ids, command, output, "uncordoned") {
+                    try await uncordon($0, admin)
+                }
+            case .drain: return try await DrainRun(command, admin, output, broker: ids[0]).run()
+            case .replace: return try await ReplaceRun(command, admin, output, old: ids[0], new: ids[1]).run()
+            case .moveLogs: return try await ReplicaMove(command, admin, output, broker: ids[0]).run()
+            case .unregister:
+                return try await forEach(ids, command, output, "unregistered", isDryRun: command.isDryRun) {
+                    try await unregister($0, admin, isDryRun: command.isDryRun)
+                }
+            }
+        }
+    }
+
+    private static let ids = CommandArguments("ID", count: 1...1000, "node IDs of brokers")
+
+    private static let description = CommandDescription(
+        name: "broker", summary: "Shows brokers, and prepares them for maintenance.",
+        options: ClientOptions.all + [ClientOptions.json],
+        subcommands: [
+            CommandDescription(
+                name: "list", summary: "Lists brokers with the number of their leaders and replicas.",
+                examples: [CommandExample("dmq broker list", "includes offline brokers")]),
+            CommandDescription(
+                name: "cordon", summary: "Stops placing new replicas on brokers. Existing ones stay.",
+                arguments: ids, examples: [CommandExample("dmq broker cordon 3", "before its disks change")]),
+            CommandDescription(
+                name: "uncordon", summary: "Allows new replicas on brokers again, and ends their drains.",
+                arguments: ids),
+            CommandDescription(
+                name: "drain",
+                summary: "Cordons a broker, dead or alive, and moves all its replicas to others.",
+                options: [
+                    CommandOption("dry-run", .flag, summary: "show the moves, and change nothing"),
+                    CommandOption("no-wait", .flag, summary: "begin all moves at once, unthrottled, and end"),
+                ],
+                arguments: CommandArguments("ID", count: 1...1, "node ID of the broker"),
+                examples: [
+                    CommandExample("dmq broker drain 3 --dry-run", "where its partitions would go"),
+                    CommandExample("dmq broker drain 3 --timeout 2h", "waits for up to two hours"),
+                ]),
+            ReplaceRun.description,
+            ReplicaMove.description,
+            CommandDescription(
+                name: "unregister", summary: "Removes offline brokers from the cluster for good.",
+                options: [DryRun.option], arguments: ids),
+        ])
+
+    static func nodeID(_ text: String) throws(CommandLineError) -> Int32 {
+        guard let id = Int32(text), id >= 0 else {
+            throw .badValue(option: "ID", value: text, reason: "a node ID is a whole number from 0 on")
+        }
+        return id
+    }
+
+    private static func forEach(
+        _ ids: [Int32], _ command: ParsedCommand, _ output: Output, _ done: String, isDryRun: Bool = false,
+        _ body: (Int32) async throws -> Void
+    ) async throws -> Bool {
+        var isClean = true
+        for id in ids {
+            do {
+                try await body(id)
+                if command.flag("json") {
+                    try output.json {
+                        $0.field("broker", id)
+                        $0.field(done, !isDryRun)
+                    }
+                } else {
+                    try output.line("broker \(id) \(isDryRun ? command.outcome(done) : done)")
+                }
+            } catch {
+                Terminal.complain("\(error)")
+                isClean = false
+            }
+        }
+        return isClean
+    }
+
+    private static func uncordon(_ id: Int32, _ admin: Admin) async throws {
+        let wasDraining = try await admin.endDrain(of: id)
+        let isOnline = try await admin.describeCluster().brokers.contains { $0.id == id }
+        if isOnline || !wasDraining { return try await Cordon.remove(id, admin) }
+        Terminal.complain(
+            "the drain has ended; if offline broker \(id) has a cordon, run this again when it is back")
+    }
+
+    /// Unregisters a broker, and warns of what stays behind.
+    private static func unregister(_ id: Int32, _ admin: Admin, isDryRun: Bool) async throws {
+        if !isDryRun {
+            try await admin.unregisterBroker(id)
+        } else if try await !admin.describeCluster(includesFenced: true).brokers.contains(where: {
+            $0.id == id
+        }) {
+            throw CommandFailure("there is no broker \(id); dmq broker list shows the brokers")
+        }
+        let topics = (try? await admin.describeTopics())?.values.compactMap { try? $0.get() } ?? []
+        let count = topics.replicaCount(on: id)
+        if count > 0 {
+            Terminal.complain(
+                "warning: broker \(id) still has \(counted(count, "replica")), so these partitions lack a "
+                    + "copy; move them with dmq broker drain \(id)")
+        }
+        if (try? await admin.describeQuorum())?.voters.contains(where: { $0.id == id }) == true {
+            Terminal.complain(
+                "warning: node \(id) is still a voter, and counts as one that has failed; give its vote to "
+                    + "another node with dmq broker replace \(id) NEW")
+        }
+    }
+
+    // MARK: list
+
+    private struct Row {
+        let broker: ClusterDescription.Broker
+        var state: [String]
+        var leaderCount = 0
+        var replicaCount = 0
+    }
+
+    private static func list(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws -> Bool
+    {
+        let cluster = try await admin.describeCluster(includesFenced: true)
+        let topics = try await admin.describeTopics().values.compactMap { try? $0.get() }
+        let cordoned = await Cordon.brokers(among: cluster.brokers, admin)
+        let outage = await admin.lostMajority(cluster)
+        if let outage { Terminal.complain(outage.line) }
+        var rows: [Row] = []
+        for broker in cluster.brokers {
+            let isMissing = outage?.nodes.contains(broker.id) ?? false
+            var state = [broker.isFenced || isMissing ? "offline" : "online"]
+            if cordoned.contains(broker.id) { state.append("cordoned") }
+            if broker.id == cluster.controllerID, outage == nil { state.append("controller") }
+            var row = Row(broker: broker, state: state)
+            for partition in topics.flatMap(\.partitions) {
+                if partition.leader == broker.id { row.leaderCount += 1 }
+                if partition.replicas.contains(broker.id) { row.replicaCount += 1 }
+            }
+            rows.append(row)
+        }
+        try output.list(
+            rows, asJSON: command.flag("json"),
+            [
+                .number("broker", "id") { $0.broker.id },
+                .text("address", "address") { "\($0.broker.endpoint)" },
+                .text("rack", "rack") { $0.broker.rack ?? "" },
+                .number("leads", "leaderCount") { $0.leaderCount },
+                .number("replicas", "replicaCount") { $0.replicaCount },
+                .text("state", "state") { $0.state.joined(separator: ", ") },
+            ])
+        return true
+    }
+}

@@ -1,0 +1,324 @@
+import Base
+internal import ClusterRules
+internal import ClusterTools
+internal import CommandLineKit
+import DMQClient
+import RecordFormat
+import SystemIO
+
+/// `dmq cluster`: shows the cluster and its health, and changes the voters of its metadata quorum.
+enum ClusterCommand {
+    private enum Action: String, CommandAction {
+        case info, format, export, health, scrub, balance, quorum, features
+        case addController = "add-controller"
+        case removeController = "remove-controller"
+        case recoverQuorum = "recover-quorum"
+    }
+
+    static func command(_ format: Subcommand, _ recoverQuorum: Subcommand) -> Subcommand {
+        let description = CommandDescription(
+            name: "cluster", summary: "Shows the cluster and its health, and manages its controllers.",
+            options: ClientOptions.all + [ClientOptions.json],
+            subcommands: [infoDescription, format.description] + operationDescriptions + [
+                recoverQuorum.description, featuresDescription,
+            ])
+        return Subcommand(description: description) { (action: Action, command) in
+            switch action {
+            case .info: try await withAdmin(command, info)
+            case .format: try await format.run(command)
+            case .export:
+                try await ClientOptions.withOutput(command) { client, _ in
+                    try await ExportRun(command, client).run()
+                }
+            case .health:
+                try await ClientOptions.withClient(command) { try await ClusterHealth.run(command, $0) }
+            case .scrub: try await scrub(command)
+            case .balance: try await balance(command)
+            case .quorum: try await withAdmin(command, showQuorum)
+            case .addController: try await withAdmin(command, addController)
+            case .removeController: try await withAdmin(command, removeController)
+            case .recoverQuorum: try await recoverQuorum.run(command)
+            case .features: try await withAdmin(command, features)
+            }
+        }
+    }
+
+    private static let node = CommandArguments("ID", count: 1...1, "the node's ID")
+
+    private static let infoDescription = CommandDescription(
+        name: "info", summary: "Shows the cluster's ID, its controller and its brokers.",
+        examples: [CommandExample("dmq cluster info -b broker1:9092", "asks broker1")])
+
+    private static let operationDescriptions = [
+        ExportRun.description,
+        CommandDescription(
+            name: "health",
+            summary:
+                "Finds offline brokers, missing voters, full and failed disks, and partitions without a "
+                + "leader.",
+            examples: [
+                CommandExample("dmq cluster health && echo fine", "exit status 1 if there is a problem")
+            ]),
+        ScrubRun.description,
+        BalanceRun.description,
+        CommandDescription(
+            name: "quorum", summary: "Shows the leader, voters and observers of the metadata quorum."),
+        CommandDescription(
+            name: "add-controller", summary: "Makes a node a voter of the metadata quorum.",
+            options: [
+                CommandOption(
+                    "address", .text, placeholder: "HOST:PORT",
+                    summary: "its address for other nodes [the address of its broker]")
+            ], arguments: node,
+            examples: [
+                CommandExample("dmq cluster add-controller 4", "node 4 runs and has joined the cluster")
+            ]),
+        CommandDescription(
+            name: "remove-controller",
+            summary: "Makes a voter an observer, which still follows the metadata.",
+            options: [DryRun.option], arguments: node,
+            examples: [CommandExample("dmq cluster remove-controller 2", "before node 2 goes for good")]),
+    ]
+
+    private static let featuresDescription = CommandDescription(
+        name: "features",
+        summary: "Shows or changes the levels of features, such as metadata.version.",
+        options: [
+            CommandOption(
+                "set", .text, placeholder: "NAME=LEVEL", repeats: true,
+                summary: "change a level"),
+            CommandOption(
+                "downgrade", .flag, summary: "allow lower levels if no metadata is lost"),
+            CommandOption("dry-run", .flag, summary: "check the new levels and show them"),
+        ],
+        examples: [
+            CommandExample(
+                "dmq cluster features --set metadata.version=30 --dry-run",
+                "checks whether all brokers support it")
+        ])
+
+    /// Runs a subcommand that fails only by throwing.
+    private static func withAdmin(
+        _ command: ParsedCommand, _ body: (ParsedCommand, Admin, Output) async throws -> Void
+    ) async throws -> Int32 {
+        try await ClientOptions.withOutput(command) { client, output in
+            try await body(command, Admin(client, command), output)
+            return true
+        }
+    }
+
+    private static func scrub(_ command: ParsedCommand) async throws -> Int32 {
+        let scrub = try ScrubRun(command)
+        return try await ClientOptions.withOutput(command) { try await scrub.run($0, $1) }
+    }
+
+    private static func balance(_ command: ParsedCommand) async throws -> Int32 {
+        let balance = try BalanceRun(command)
+        return try await ClientOptions.withOutput(command) { try await balance.run(Admin($0), $1) }
+    }
+
+    private static func showQuorum(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+        // Without a majority the request would only time out.
+        if let outage = await admin.lostMajority(try await admin.describeCluster()) {
+            throw CommandFailure(outage.line)
+        }
+        try QuorumReport.write(
+            try await admin.describeQuorum(), asJSON: command.flag("json"),
+            now: SystemClock().wallClockMilliseconds(), output)
+    }
+
+    // MARK: Voters
+
+    private static func addController(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws
+    {
+        let id = try BrokerCommand.nodeID(command.arguments[0])
+        try await addVoter(id, command, admin)
+        try tell(id, isVoter: true, command, output)
+    }
+
+    /// - Parameter command: has the options `--address` and `--timeout`.
+    static func addVoter(_ id: Int32, _ command: ParsedCommand, _ admin: Admin) async throws {
+        let quorum = try await quorum(with: id, command, admin)
+        // A node with a new disk is listed with the directory of the old one as well, which fetches no more.
+        let node = quorum.observers.filter { $0.id == id }
+            .max { ($0.lastFetchTimestamp ?? -1) < ($1.lastFetchTimestamp ?? -1) }
+        guard let node, let directory = node.directoryID else {
+            let isVoter = quorum.voters.contains { $0.id == id }
+            throw CommandFailure(
+                isVoter
+                    ? "node \(id) is a voter already"
+                    : "node \(id) does not follow the metadata; start it with this cluster's "
+                        + "controller.quorum.bootstrap.servers")
+        }
+        let given = try command.textIfGiven("address").map { try Admin.address($0) }
+        var registered: NodeAddress?
+        if given == nil { registered = try await brokerEndpoint(of: id, command, admin) }
+        guard let endpoint = given ?? registered else {
+            throw CommandLineError.missingOption("--address", expected: "HOST:PORT")
+        }
+        let listener = quorum.voters.flatMap(\.endpoints).first?.listener ?? "CONTROLLER"
+        try await admin.addVoter(id, directoryID: directory, listener: listener, endpoint: endpoint)
+    }
+
+    /// The quorum when it knows a node, or after `--timeout`. A node follows the metadata some moments after
+    /// it was started.
+    private static func quorum(
+        with id: Int32, _ command: ParsedCommand, _ admin: Admin
+    ) async throws -> QuorumDescription {
+        try await repeated(for: command.duration("timeout")) { () async throws -> (QuorumDescription, Bool) in
+            let quorum = try await admin.describeQuorum()
+            return (quorum, (quorum.voters + quorum.observers).contains { $0.id == id })
+        }
+    }
+
+    /// Where a node serves as a broker, or nothing after `--timeout`. The quorum knows a node before it is
+    /// registered as a broker.
+    private static func brokerEndpoint(
+        of id: Int32, _ command: ParsedCommand, _ admin: Admin
+    ) async throws -> NodeAddress? {
+        try await repeated(for: command.duration("timeout")) { () async throws -> (NodeAddress?, Bool) in
+            let brokers = try await admin.describeCluster(includesFenced: true).brokers
+            let endpoint = brokers.first { $0.id == id }?.endpoint
+            return (endpoint, endpoint != nil)
+        }
+    }
+
+    /// Asks five times a second until the answer is final, or the time is over.
+    /// - Throws: any error of the first call, and later errors that a retry cannot cure.
+    static func repeated<Answer>(
+        for limit: Duration, pause: () -> Void = { Pause().wait(nanoseconds: 200_000_000) },
+        _ ask: () async throws -> (answer: Answer, isFinal: Bool)
+    ) async throws -> Answer {
+        var waited = Duration.zero
+        var last = try await ask()
+        while !last.isFinal && waited < limit {
+            pause()
+            waited += .milliseconds(200)
+            do {
+                last = try await ask()
+            } catch let error as ClientError where error.recovery == .retry {
+                // The client has retried until the time-out that all calls share, so the last answer stands.
+                break
+            }
+        }
+        return last.answer
+    }
+
+    private static func removeController(
+        _ command: ParsedCommand, _ admin: Admin, _ output: Output
+    ) async throws {
+        let id = try BrokerCommand.nodeID(command.arguments[0])
+        try await removeVoter(id, admin, isDryRun: command.isDryRun)
+        if command.isDryRun, !command.flag("json") { return try output.line("node \(id) would vote no more") }
+        try tell(id, isVoter: command.isDryRun, command, output)
+    }
+
+    static func removeVoter(_ id: Int32, _ admin: Admin, isDryRun: Bool = false) async throws {
+        let voters = try await admin.describeQuorum().voters
+        guard let voter = voters.first(where: { $0.id == id }) else {
+            throw CommandFailure("node \(id) is no voter; dmq cluster quorum shows the voters")
+        }
+        if isDryRun, voters.count == 1 { throw CommandFailure("node \(id) is the only voter") }
+        let directory = try directory(of: voter)
+        if !isDryRun { try await admin.removeVoter(id, directoryID: directory) }
+    }
+
+    /// - Throws: if the voters cannot be changed yet.
+    static func directory(of voter: QuorumDescription.Replica) throws -> DirectoryID {
+        guard let directory = voter.directoryID else {
+            throw CommandFailure(
+                "the quorum does not know the directory ID of node \(voter.id) yet; start all voters, then "
+                    + "run dmq cluster features --set kraft.version=1")
+        }
+        return directory
+    }
+
+    private static func tell(
+        _ id: Int32, isVoter: Bool, _ command: ParsedCommand, _ output: Output
+    ) throws {
+        if command.flag("json") {
+            try output.json {
+                $0.field("node", id)
+                $0.field("voter", isVoter)
+            }
+        } else {
+            try output.line("node \(id) \(isVoter ? "is a voter" : "votes no more")")
+        }
+    }
+
+    // MARK: features
+
+    private static func features(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+        let changes = try command.texts("set").map { text in
+            let setting = try Setting.parse(text, option: "--set", example: "metadata.version=30")
+            guard let level = Int16(setting.value), level >= 0 else {
+                throw CommandLineError.badValue(
+                    option: "--set", value: text, reason: "a level is a whole number from 0 on")
+            }
+            return (setting.name, level)
+        }
+        let levels = Dictionary(changes, uniquingKeysWith: { _, last in last })
+        if !levels.isEmpty {
+            try await admin.updateFeatures(
+                levels, isDowngrade: command.flag("downgrade"), onlyValidates: command.flag("dry-run"))
+        }
+        var columns: [ListColumn<FeatureDescription>] = [
+            .text("feature", "name") { $0.name }, .number("level", "level") { $0.level },
+            .number("from", "oldest") { $0.supported.lowerBound },
+            .number("to", "newest") { $0.supported.upperBound },
+        ]
+        if command.isDryRun {
+            columns.append(.number("would be", "newLevel") { levels[$0.name] ?? $0.level })
+        }
+        try output.list(try await admin.describeFeatures(), asJSON: command.flag("json"), columns)
+    }
+
+    // MARK: info
+
+    private static func info(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+        let cluster = try await admin.describeCluster()
+        let outage = await admin.lostMajority(cluster)
+        if command.flag("json") {
+            try json(cluster, outage, output)
+        } else {
+            try text(cluster, outage, output)
+        }
+        try output.flush()
+        if let outage { throw CommandFailure(outage.line) }
+    }
+
+    private static func json(_ cluster: ClusterDescription, _ outage: Finding?, _ output: Output) throws {
+        try output.json { json in
+            json.field("clusterID", cluster.clusterID)
+            json.field("controller", outage == nil ? cluster.controllerID : nil)
+            json.array("brokers") { json in
+                for broker in cluster.brokers {
+                    json.object { json in
+                        json.field("id", broker.id)
+                        json.field("host", broker.endpoint.host)
+                        json.field("port", broker.endpoint.port)
+                        json.field("rack", broker.rack)
+                        json.field("fenced", broker.isFenced)
+                    }
+                }
+            }
+        }
+    }
+
+    private static func text(_ cluster: ClusterDescription, _ outage: Finding?, _ output: Output) throws {
+        try output.line("cluster \(cluster.clusterID)")
+        var table = TextTable(columns: [("broker", .right), ("address", .left), ("rack", .left), ("", .left)])
+        for broker in cluster.brokers {
+            let roles: [String?] = [
+                broker.id == cluster.controllerID && outage == nil ? "controller" : nil,
+                broker.isFenced ? "fenced" : nil,
+                outage?.nodes.contains(broker.id) == true ? "missing" : nil,
+            ]
+            table.append([
+                "\(broker.id)", "\(broker.endpoint)", broker.rack ?? "",
+                roles.compactMap { $0 }.joined(separator: ", "),
+            ])
+        }
+        try output.write(Array(table.shown.utf8))
+    }
+}

@@ -1,0 +1,56 @@
+import Base
+internal import CommandLineKit
+import DMQClient
+import SystemIO
+
+/// `dmq completion`: the scripts with which shells complete the command line.
+enum CompletionCommand {
+    private enum Action: String, CommandAction {
+        case bash, zsh, fish, names
+    }
+
+    static func command(_ program: @escaping @Sendable () -> CommandDescription) -> Subcommand {
+        Subcommand(description: description) { (action: Action, command) in
+            let text =
+                switch action {
+                case .bash: CompletionScript(program()).text(.bash)
+                case .zsh: CompletionScript(program()).text(.zsh)
+                case .fish: CompletionScript(program()).text(.fish)
+                case .names: try await names(command.arguments[0])
+                }
+            try StandardStream.output.write(text)
+            return 0
+        }
+    }
+
+    /// The names of a kind, one on each line.
+    private static func names(_ word: String) async throws(CommandLineError) -> String {
+        guard let kind = NameKind(rawValue: word) else {
+            throw .badValue(
+                option: "KIND", value: word,
+                reason: "use \(NameKind.allCases.map(\.rawValue).joined(separator: ", "))")
+        }
+        // A broker that does not respond only costs the names.
+        let found = (try? await kind.names()) ?? []
+        // The shell would print control characters, and could not use a name with escapes.
+        return found.filter { escapingControls($0) == $0 }.map { $0 + "\n" }.joined()
+    }
+
+    private static let description = CommandDescription(
+        name: "completion", summary: "Prints a script with which a shell completes the command line.",
+        subcommands: [
+            CommandDescription(
+                name: "bash", summary: "For bash.",
+                examples: [CommandExample("source <(dmq completion bash)", "in ~/.bashrc")]),
+            CommandDescription(
+                name: "zsh", summary: "For zsh.",
+                examples: [CommandExample("source <(dmq completion zsh)", "in ~/.zshrc, after compinit")]),
+            CommandDescription(
+                name: "fish", summary: "For fish.",
+                examples: [CommandExample("dmq completion fish | source", "in config.fish")]),
+            CommandDescription(
+                name: "names", summary: "Prints names of topics, groups, ...; used by the scripts.",
+                arguments: CommandArguments(
+                    "KIND", count: 1...1, NameKind.allCases.map(\.rawValue).joined(separator: ", "))),
+        ])
+}

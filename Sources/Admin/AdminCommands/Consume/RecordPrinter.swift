@@ -1,0 +1,121 @@
+import DMQClient
+import RecordFormat
+import SystemIO
+internal import TextFormats
+
+/// Prints fetched records on the standard output, up to `--count`.
+final class RecordPrinter {
+    private let options: ConsumeOptions
+    private let output = Output()
+    private let decompressor = Decompressor()
+    private var text: [UInt8] = []
+    private var json = JSONText()
+    /// How many more records `--count` allows.
+    private(set) var left: Int
+
+    init(_ options: ConsumeOptions) {
+        self.options = options
+        left = options.count
+    }
+
+    /// Whether `--count` records were printed.
+    var isDone: Bool { left == 0 }
+
+    /// Prints records before `end`, and flushes the output.
+    /// - Returns: the offset after the last printed record, or the next offset to read if all were printed.
+    func show(_ records: FetchedRecords, before end: Offset) throws -> Offset {
+        let stop = try printEach(of: records.partition, before: end) { visit in
+            try records.forEach(decompressor) { record, type in visit(record, type, nil) }
+        }
+        return min(stop, records.nextPosition)
+    }
+
+    /// Prints acquired records, and flushes the output.
+    /// - Returns: an offset before which all were printed.
+    func show(_ batch: ShareBatch) throws -> Offset {
+        try printEach(of: batch.partition, before: Offset(.max)) { visit in
+            try batch.forEach(decompressor) { record, type, count in visit(record, type, count) }
+        }
+    }
+
+    /// Gets a record with its delivery count, and returns false to stop.
+    private typealias Visitor = (borrowing RecordView, TimestampType, Int?) -> Bool
+
+    /// - Returns: the offset of the first record that was not printed, or the greatest offset.
+    private func printEach(
+        of partition: TopicPartition, before end: Offset, _ forEach: (Visitor) throws -> Void
+    ) throws -> Offset {
+        var position = Offset(.max)
+        var failure: (any Error)?
+        do {
+            try forEach { record, type, deliveryCount in
+                if left == 0 || record.offset >= end {
+                    position = record.offset
+                    return false
+                }
+                left -= 1
+                do {
+                    try write(record, type, partition, deliveryCount)
+                    return true
+                } catch {
+                    failure = error
+                    return false
+                }
+            }
+        } catch {
+            // The records before the damaged batch were printed.
+            failure = failure ?? error
+        }
+        do {
+            try output.flush()
+        } catch {
+            throw failure ?? error
+        }
+        if let failure { throw failure }
+        return position
+    }
+
+    private func write(
+        _ record: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
+        _ deliveryCount: Int?
+    ) throws {
+        if options.writesJSON { return try writeJSON(record, type, partition, deliveryCount) }
+        text.removeAll(keepingCapacity: true)
+        options.formatter.append(record, partition, to: &text)
+        try output.write(text)
+    }
+
+    private func writeJSON(
+        _ view: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
+        _ deliveryCount: Int?
+    ) throws {
+        let record = Record(view)
+        json.removeAll()
+        json.object { json in
+            json.field("topic", partition.topic)
+            json.field("partition", partition.partition)
+            json.field("offset", record.offset.rawValue)
+            json.field("timestamp", record.timestamp.rawValue)
+            json.field("timestampType", type.name)
+            if let deliveryCount { json.field("deliveryCount", deliveryCount) }
+            json.contentFields(of: record)
+        }
+        try output.line(json.text)
+    }
+}
+
+extension JSONText {
+    /// Writes the key, value and headers of a record.
+    mutating func contentFields(of record: Record) {
+        bytesField("key", record.key)
+        bytesField("value", record.value)
+        array("headers") { json in
+            for header in record.headers {
+                json.object { json in
+                    json.field("key", header.name)
+                    json.bytesField("value", header.value)
+                }
+            }
+        }
+    }
+}

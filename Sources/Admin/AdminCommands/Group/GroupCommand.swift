@@ -1,0 +1,206 @@
+internal import ClusterTools
+internal import CommandLineKit
+import DMQClient
+import RecordFormat
+import SystemIO
+
+/// `dmq group`: shows consumer groups and share groups, and changes their offsets.
+enum GroupCommand {
+    private enum Action: String, CommandAction {
+        case list, describe, delete, redrive
+        case deadLetters = "dead-letters"
+        case resetOffsets = "reset-offsets"
+        case deleteOffsets = "delete-offsets"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command) { client, output in
+            switch action {
+            case .list: try await list(command, Admin(client, command), output)
+            case .describe: try await GroupReport(command, client, output).run()
+            case .resetOffsets: try await OffsetReset(command, client, output).run()
+            case .deadLetters:
+                try await DeadLetterCommand(command: command, client: client, output: output).show()
+            case .redrive:
+                try await DeadLetterCommand(command: command, client: client, output: output).redrive()
+            case .delete: try await delete(command, Admin(client, command), output)
+            case .deleteOffsets: try await deleteOffsets(command, Admin(client, command), output)
+            }
+        }
+    }
+
+    private static let topic = CommandOption(
+        "topic", short: "t", .text, placeholder: "TOPIC[:PARTITION,...]", repeats: true,
+        summary: "only this topic, or these partitions of it")
+
+    private static let description = CommandDescription(
+        name: "group", summary: "Shows consumer groups and share groups, and changes their offsets.",
+        options: ClientOptions.all + [ClientOptions.json],
+        subcommands: [
+            CommandDescription(
+                name: "list", summary: "Lists groups.",
+                options: [
+                    CommandOption(
+                        "state", .text, placeholder: "STATE", repeats: true,
+                        summary: "only groups in this state: Stable, Empty, PreparingRebalance, ...")
+                ]),
+            CommandDescription(
+                name: "describe",
+                summary: "Shows the members of groups, and their lag in offsets and in time.",
+                options: [
+                    CommandOption("members", short: "m", .flag, summary: "only members with their partitions")
+                ], arguments: CommandArguments("GROUP", count: 1...1000, "IDs of groups"),
+                examples: [CommandExample("dmq group describe readers", "offsets, lag and members")],
+                notes: [
+                    "Lag counts offsets up to the high watermark, as Kafka's tools do. The metric "
+                        + "dmq_consumer_lag_records counts readable records, so it is lower with "
+                        + "transactions or compaction.",
+                    "For a share group it shows the waiting, in-flight, delayed and dead records.",
+                ]),
+            CommandDescription(
+                name: "reset-offsets",
+                summary:
+                    "Changes the committed offsets of a group without members. Without --execute it only "
+                    + "shows the new offsets.",
+                options: [
+                    topic,
+                    CommandOption("to-earliest", .flag, summary: "to the first record"),
+                    CommandOption("to-latest", .flag, summary: "after the last record"),
+                    CommandOption(
+                        "to-offset", .integer(0...Int.max), placeholder: "OFFSET",
+                        summary: "to this offset, or the nearest existing one"),
+                    CommandOption(
+                        "to-time", aliases: ["to-datetime"], .time,
+                        summary: "to the first record since this time: \(MomentOption.help)"),
+                    CommandOption(
+                        "shift-by", .text, placeholder: "COUNT",
+                        summary: "forward by this number of records, or back: --shift-by=-10"),
+                    CommandOption(
+                        "share", .flag, summary: "if the group does not exist, create a share group"),
+                    CommandOption("execute", .flag, summary: "change the offsets"),
+                    CommandOption(
+                        "dry-run", .flag, summary: "only show the new offsets, even with --execute"),
+                ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group"),
+                examples: [
+                    CommandExample(
+                        "dmq group reset-offsets readers --to-earliest", "shows the new offsets"),
+                    CommandExample(
+                        "dmq group reset-offsets readers -t events:0,1 --shift-by=-100 --execute",
+                        "two partitions, a hundred records back"),
+                ], notes: ["Without --topic, all partitions with a committed offset are changed."]),
+            CommandDescription(
+                name: "delete", summary: "Deletes groups without members, and their committed offsets.",
+                options: [DryRun.option],
+                arguments: CommandArguments("GROUP", count: 1...1000, "IDs of groups")),
+            CommandDescription(
+                name: "delete-offsets",
+                summary: "Deletes committed offsets of topics that the group does not read.",
+                options: [
+                    CommandOption(
+                        "topic", short: "t", .text, placeholder: "TOPIC[:PARTITION,...]", isRequired: true,
+                        repeats: true, summary: "all partitions of the topic, or these ones"),
+                    DryRun.option,
+                ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group")),
+            DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,
+        ])
+
+    // MARK: list
+
+    private static func list(
+        _ command: ParsedCommand, _ admin: Admin, _ output: Output
+    ) async throws -> Bool {
+        let groups = try await admin.listGroups(states: command.texts("state"))
+        try output.list(
+            groups.found, asJSON: command.flag("json"),
+            [
+                .text("group", "group") { $0.id }, .text("state", "state") { $0.state },
+                .text("type", "type") { $0.type }, .text("protocol", "protocolType") { $0.protocolType },
+                .number("coordinator", "coordinator") { $0.coordinator },
+            ])
+        return try await AbsentCoordinators.report(
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Terminal.complain)
+    }
+
+    // MARK: delete
+
+    private static func delete(
+        _ command: ParsedCommand, _ admin: Admin, _ output: Output
+    ) async throws -> Bool {
+        var isClean = true
+        for id in command.arguments {
+            do {
+                if command.isDryRun {
+                    try await checkDeletion(id, admin)
+                } else {
+                    try await admin.deleteGroup(id)
+                }
+            } catch {
+                Terminal.complain("\(error)")
+                isClean = false
+                continue
+            }
+            if command.flag("json") {
+                try output.json { json in
+                    json.field("group", id)
+                    json.field("deleted", !command.isDryRun)
+                }
+            } else {
+                try output.line("group \(id) \(command.outcome("deleted"))")
+            }
+        }
+        return isClean
+    }
+
+    private static func checkDeletion(_ id: String, _ admin: Admin) async throws {
+        let group = try await admin.describeGroup(id)
+        if group.state == "Dead" {
+            throw CommandFailure("there is no group \(id); dmq group list shows the groups")
+        }
+        if !group.members.isEmpty { throw CommandFailure("group \(id) has members; stop them first") }
+    }
+
+    private static func deleteOffsets(
+        _ command: ParsedCommand, _ admin: Admin, _ output: Output
+    ) async throws -> Bool {
+        let group = command.arguments[0]
+        let choice = try PartitionChoice(command.texts("topic"))
+        let isShareGroup = try await admin.describeGroup(group).isShareGroup
+        if isShareGroup, choice.topics.values.contains(where: { $0 != nil }) {
+            throw CommandFailure(
+                "a share group deletes the offsets of whole topics; leave out the partitions")
+        }
+        let stored = try await admin.offsets(of: group, isShareGroup: isShareGroup)
+        let chosen = stored.keys.filter(choice.contains).inOrder()
+        if chosen.isEmpty {
+            throw CommandFailure("group \(group) has no committed offsets for \(choice)")
+        }
+        let results =
+            command.isDryRun
+            ? [:] : try await admin.deleteOffsets(of: group, isShareGroup: isShareGroup, chosen)
+        var isClean = true
+        for partition in chosen {
+            switch command.isDryRun ? .success(()) : results[partition] {
+            case .success:
+                if command.flag("json") {
+                    try output.json { json in
+                        json.field("group", group)
+                        json.field("topic", partition.topic)
+                        json.field("partition", partition.partition)
+                        json.field("deleted", !command.isDryRun)
+                    }
+                } else {
+                    try output.line(
+                        "\(partition): offset \(stored[partition].map { "\($0.offset)" } ?? "") "
+                            + command.outcome("deleted"))
+                }
+            case .failure(let error):
+                Terminal.complain("\(error)")
+                isClean = false
+            case nil:
+                Terminal.complain("\(partition) is missing in the broker's response")
+                isClean = false
+            }
+        }
+        return isClean
+    }
+}

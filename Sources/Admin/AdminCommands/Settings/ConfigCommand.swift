@@ -1,0 +1,170 @@
+internal import ClusterTools
+internal import CommandLineKit
+@_spi(Commands) import DMQClient
+internal import Settings
+import SystemIO
+
+/// `dmq config`: shows and changes the settings of topics, groups, brokers and client metrics.
+enum ConfigCommand {
+    private enum Action: String, CommandAction {
+        case list, get, set, subscriptions
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        switch action {
+        case .list: try await withTarget(command, list)
+        case .get: try await withTarget(command, get)
+        case .set: try await withTarget(command, set)
+        case .subscriptions:
+            try await ClientOptions.withClient(command) { client in
+                try await listSubscriptions(command, Admin(client, command))
+            }
+        }
+    }
+
+    private static let description = CommandDescription(
+        name: "config",
+        summary: "Shows and changes the settings of topics, groups, brokers and client metrics.",
+        options: ClientOptions.all + [
+            ClientOptions.json,
+            CommandOption(
+                "topic", short: "t", .text, placeholder: "TOPIC", summary: "the settings of a topic"),
+            CommandOption(
+                "group", short: "g", .text, placeholder: "GROUP",
+                summary: "the settings of a group, which need not exist yet"),
+            CommandOption(
+                "broker", .text, placeholder: "ID",
+                summary: "the settings of a broker; \"all\": the defaults of all brokers"),
+            CommandOption(
+                "client-metrics", .text, placeholder: "NAME",
+                summary: "a subscription to the metrics of clients"),
+        ],
+        subcommands: [
+            CommandDescription(
+                name: "list", summary: "Lists settings with their values, changed ones first.",
+                options: [
+                    CommandOption("changed", .flag, summary: "only settings without their default value")
+                ]),
+            CommandDescription(
+                name: "get", summary: "Shows single settings.",
+                arguments: CommandArguments("KEY", count: 1...1000, "names of settings")),
+            CommandDescription(
+                name: "set",
+                summary: "Changes settings. KEY= without a value restores the default.",
+                options: [CommandOption("dry-run", .flag, summary: "check only")],
+                arguments: CommandArguments("KEY=VALUE", count: 1...1000, "settings and their new values"),
+                examples: [
+                    CommandExample("dmq config set --topic events retention.ms=7d", "a week"),
+                    CommandExample("dmq config set --topic events retention.ms=", "the default again"),
+                    CommandExample(
+                        "dmq config set --group workers dmq.share.retry.backoff.ms=5s",
+                        "a pause between attempts"),
+                    CommandExample("dmq config set --client-metrics all 'metrics=*'", "from every client"),
+                ]),
+            CommandDescription(
+                name: "subscriptions", summary: "Lists the subscriptions to the metrics of clients."),
+        ])
+
+    private static func listSubscriptions(_ command: ParsedCommand, _ admin: Admin) async throws -> Int32 {
+        let output = Output()
+        let keys = ["metrics", "interval.ms", "match"]
+        var table = TextTable(columns: (["name"] + keys).map { ($0, .left) })
+        for name in try await admin.listMetricsSubscriptions() {
+            let entries = try await admin.describeMetricsSubscription(name)
+            table.append([name] + keys.map { key in entries.first { $0.name == key }?.value ?? "" })
+            guard command.flag("json") else { continue }
+            try output.json { json in
+                json.field("name", name)
+                for entry in entries { json.field(entry.name, entry.value) }
+            }
+        }
+        if !command.flag("json") { try output.write(Array(table.shown.utf8)) }
+        try output.flush()
+        return 0
+    }
+
+    /// Runs a subcommand that is about the settings of one topic, group, broker or subscription.
+    private static func withTarget(
+        _ command: ParsedCommand, _ body: (ParsedCommand, Admin, ConfigTarget, Output) async throws -> Void
+    ) async throws -> Int32 {
+        let resource = try ConfigTarget(command)
+        return try await ClientOptions.withOutput(command) { client, output in
+            try await body(command, Admin(client, command), resource, output)
+            return true
+        }
+    }
+
+    private static func set(
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget, _ output: Output
+    ) async throws {
+        var changes: [(name: String, change: ConfigChange)] = []
+        for text in command.arguments {
+            let given = try Setting.parse(text, option: "the setting")
+            changes.append((given.name, given.value.isEmpty ? .delete : .set(resource.stored(given))))
+        }
+        try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
+        for case (GroupSetting.deadLetterTopic.name, .set(let topic)) in changes {
+            if let problem = await QueueCreation.problem(ofLetterTopic: topic, admin) {
+                Terminal.complain("warning: \(problem)")
+            }
+        }
+        if command.flag("json") {
+            let names = changes.map(\.name)
+            for entry in try await resource.describe(admin, names: names) {
+                try json(entry, output)
+            }
+        } else {
+            try output.line("\(resource) \(command.flag("dry-run") ? "can be changed" : "changed")")
+        }
+    }
+
+    private static func get(
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget, _ output: Output
+    ) async throws {
+        let entries = try await resource.describe(admin, names: command.arguments)
+        for name in command.arguments {
+            guard let entry = entries.first(where: { $0.name == name }) else {
+                throw CommandFailure("\(resource) has no setting \(name); dmq config list shows them")
+            }
+            if command.flag("json") {
+                try json(entry, output)
+            } else {
+                try output.line(
+                    command.arguments.count == 1 ? entry.value ?? "" : "\(name)=\(entry.value ?? "")")
+            }
+        }
+    }
+
+    private static func list(
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget, _ output: Output
+    ) async throws {
+        let entries = try await resource.describe(admin)
+            .filter { !command.flag("changed") || !$0.isDefault }
+        if command.flag("json") {
+            for entry in entries { try json(entry, output) }
+        } else {
+            var table = TextTable(columns: [
+                ("setting", .left), ("value", .left), ("from", .left), ("", .left),
+            ])
+            for entry in entries.filter({ !$0.isDefault }) + entries.filter(\.isDefault) {
+                table.append([
+                    entry.name, entry.isSensitive ? "(secret)" : entry.value ?? "",
+                    entry.source.lowercased(), entry.isReadOnly ? "read only" : "",
+                ])
+            }
+            try output.write(Array(table.shown.utf8))
+        }
+    }
+
+    private static func json(_ entry: ConfigEntry, _ output: Output) throws {
+        try output.json { json in
+            json.field("name", entry.name)
+            json.field("value", entry.value)
+            json.field("source", entry.source)
+            json.field("type", entry.type)
+            json.field("default", entry.isDefault)
+            json.field("readOnly", entry.isReadOnly)
+            json.field("sensitive", entry.isSensitive)
+        }
+    }
+}
