@@ -11,12 +11,12 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from harness import BROKER_SECONDS, ROOT, SCRIPTS, Finished, System
+from scripts.waiting import wait_for
 
 HOST_ADDRESS = "10.92.0.254"
 
@@ -32,13 +32,6 @@ done
 shift
 exec chroot --userspec "$user:$user" "$root" env --ignore-environment --chdir "$directory" "$@"
 """
-
-
-def wait_for(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + BROKER_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.2)
 
 
 def conda_program(name: str) -> str:

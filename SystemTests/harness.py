@@ -7,10 +7,11 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+
+from scripts.waiting import SHORT_PAUSE, wait_for
 
 ROOT = Path(__file__).resolve().parents[1]
 SCRIPTS = ROOT / "SystemTests/scripts"
@@ -30,6 +31,21 @@ PLAIN_ADMIN = {
         'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret";'
     )
 }
+_WITH_USERS = {
+    "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,OTHER:PLAINTEXT",
+    "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
+    "listener.name.clients.plain.sasl.jaas.config": (
+        'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret"'
+        ' user_node="secret" user_admin="secret" user_bob="secret";'
+    ),
+    "super.users": "User:admin;User:node",
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+    **AUTHORIZER,
+}
+# A single broker, and the nodes of a cluster, whose listener CLIENTS admits admin and bob.
+SECURED = {**_WITH_USERS, "listeners": "CLIENTS://127.0.0.1:0,OTHER://127.0.0.1:0"}
+SECURED_NODES = {**_WITH_USERS, "sasl.mechanism.inter.broker.protocol": "PLAIN"}
 
 
 def listener(protocol: str) -> dict[str, str]:
@@ -50,11 +66,15 @@ class Broker:
 
     def __init__(self, process: subprocess.Popen[bytes], log: Path) -> None:
         self.process = process
-        deadline = time.monotonic() + BROKER_SECONDS
-        while "data in" not in (text := log.read_text(errors="replace")):
+
+        def has_started() -> bool:
+            if "data in" in log.read_text(errors="replace"):
+                return True
             assert process.poll() is None, f"the broker ended with status {process.returncode} at its start"
-            assert time.monotonic() < deadline, "the broker does not print its addresses"
-            time.sleep(0.01)
+            return False
+
+        wait_for("the broker's addresses", has_started, pause=SHORT_PAUSE)
+        text = log.read_text(errors="replace")
         banner = [line for line in text.partition("data in")[0].splitlines() if " level=" not in line]
         self.addresses: list[str] = re.findall(r"127\.0\.0\.1:\d+", "\n".join(banner))
         self.address = self.addresses[0]
@@ -186,3 +206,16 @@ class System:
         ]
         assert finished.status == 0, "\n".join([f"{name} ended with status {finished.status}", *lines[-12:]])
         return finished.output
+
+
+def make_certificates(system: System, folder: Path, *options: object) -> None:
+    made = system.run(system.dmq, "tls", "make-test-certificates", folder, "--host", "127.0.0.1", *options)
+    assert made.status == 0
+
+
+def stores(certificates: Path) -> dict[str, str]:
+    return {
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": f"{certificates}/node.pem",
+        "ssl.truststore.location": f"{certificates}/ca.pem",
+    }

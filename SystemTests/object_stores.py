@@ -11,11 +11,27 @@ from dataclasses import dataclass, field
 from xml.sax.saxutils import escape
 
 from harness import ROOT, System
-from rest_client import eventually
+from scripts.waiting import eventually
 
 BUCKET = "bucket"
 KEY_ID = "test-key"
 SECRET = "test-secret-never-shown"
+# The prefix has characters that a signature must encode.
+CHECKED_URL = f"s3://{BUCKET}/a b+c=é&"
+QUICK_TIERING = {
+    "dmq.lanes": 2,
+    "dmq.remote.storage.url": f"s3://{BUCKET}/main",
+    "dmq.remote.storage.retries": 0,
+    "dmq.remote.storage.timeout.ms": "3s",
+    "dmq.remote.chunk.bytes": "64KiB",
+    "dmq.remote.describe.interval.ms": 200,
+    "dmq.remote.upload.interval.ms": 500,
+    "remote.log.manager.task.interval.ms": 200,
+    "log.retention.check.interval.ms": 200,
+    "log.segment.delete.delay.ms": 0,
+    "offsets.topic.num.partitions": 2,
+    "transaction.state.log.num.partitions": 1,
+}
 
 # Installing needs the proxy and the home directory, which the fixture `mock_store` hides.
 INSTALL_ENVIRONMENT = dict(os.environ)
@@ -169,3 +185,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(response.body)
 
     do_GET = do_PUT = do_POST = do_DELETE = respond
+
+
+def check(system: System, *settings: str, status: int = 0, url: str = CHECKED_URL) -> str:
+    finished = system.run(system.dmq, "bucket", "check", url, *[f"--store={pair}" for pair in settings])
+    assert finished.status == status, finished.output
+    assert SECRET not in finished.output
+    return finished.output
+
+
+def key_id(request: Request) -> str:
+    return request.headers["authorization"].split("Credential=")[1].partition("/")[0]

@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from rest_client import Rest, eventually
+from rest_client import Rest
+from scripts.waiting import eventually
 
 
 class Jobs:

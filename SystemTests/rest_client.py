@@ -3,29 +3,17 @@
 import base64
 import http.client
 import json
-import time
-from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from collections.abc import Mapping
+from typing import Any
 
 from scripts.rest import Answer, Document
 
 # Only ends what hangs.
 TIMEOUT_SECONDS = 120
 
-Value = TypeVar("Value")
-
 
 def basic(user: str, password: str = "secret") -> dict[str, str]:
     return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
-
-
-def eventually(find: Callable[[], Value]) -> Value:
-    """Repeats `find` until its result is true."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not (found := find()):
-        assert time.monotonic() < deadline, "the condition has not become true"
-        time.sleep(0.2)
-    return found
 
 
 class Rest:

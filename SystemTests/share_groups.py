@@ -1,23 +1,17 @@
 """A queue as confluent-kafka's clients see it, for the tests of share groups."""
 
-import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from confluent_kafka import AcknowledgeType, Message, Producer, ShareConsumer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
+from scripts.waiting import wait_for
+
 PATIENCE_SECONDS = 90
 POLL_SECONDS = 0.1
 
 Settings = Mapping[str, Any]
-
-
-def wait_for(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.01)
 
 
 def attempts(records: Iterable[Message]) -> list[tuple[int | None, int | None]]:
@@ -40,10 +34,7 @@ class Member:
 
     def receive(self) -> list[Message]:
         """The records of the next response that has any."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not (records := self.poll()):
-            assert time.monotonic() < deadline, "timed out waiting for records"
-        return records
+        return wait_for("records", self.poll, PATIENCE_SECONDS, pause=0)
 
     def settle(self, records: list[Message], verdicts: Settings | None = None) -> list[int]:
         """Accepts each record unless `verdicts` has its value. Returns the broker's error codes."""

@@ -10,7 +10,8 @@ import time
 from pathlib import Path
 
 from harness import Broker, System
-from rest_client import TIMEOUT_SECONDS, eventually
+from rest_client import TIMEOUT_SECONDS
+from scripts.waiting import eventually
 
 ARCHIVE = "features.tar.zst"
 # The stored mirror has the address of its source, so every release uses this port.

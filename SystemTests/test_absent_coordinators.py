@@ -3,7 +3,8 @@
 import pytest
 
 from mirror_sites import QUICK, Site
-from rest_client import Rest, eventually
+from rest_client import Rest
+from scripts.waiting import eventually
 
 # Their names hash to different partitions.
 GROUPS = ("a", "b")

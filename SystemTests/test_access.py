@@ -19,11 +19,11 @@ from confluent_kafka.admin import (
 )
 
 from harness import AUTHORIZER, PLAIN_ADMIN, Broker
-from mirror_sites import Site
-from rest_client import Rest, basic, eventually
+from mirror_sites import Site, restart_with
+from rest_client import Rest, basic
 from scripts.frames import text_field
 from scripts.ports import free_port
-from test_stored_settings import restart_with
+from scripts.waiting import eventually
 
 ALTER_CONFIGS = 33
 LOGIN = "sasl.mechanism=PLAIN\nsasl.username=admin\nsasl.password=secret\n"

@@ -16,8 +16,9 @@ from pathlib import Path
 import pytest
 from confluent_kafka import AcknowledgeType, Consumer, KafkaException, Producer, ShareConsumer
 
+from clusters import Cluster
 from harness import AUTHORIZER
-from test_operation import PATIENCE_SECONDS, Cluster, wait_for
+from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 SECONDS = float(os.environ.get("DMQ_ENDURANCE_SECONDS", "1"))
 # Time-outs are the defaults. Segments are small, so that tiering and compaction have work within minutes.

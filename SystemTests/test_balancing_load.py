@@ -12,8 +12,10 @@ from pathlib import Path
 import confluent_kafka
 import pytest
 
+from clusters import Cluster, http
 from harness import AUTHORIZER, PLAIN_ADMIN
-from test_operation import PATIENCE_SECONDS, Cluster, free_port, http, wait_for
+from scripts.ports import free_port
+from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 MIB = 1 << 20
 QUICK = {

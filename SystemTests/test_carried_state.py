@@ -10,9 +10,10 @@ from confluent_kafka import TopicPartition
 from harness import AUTHORIZER, ROOT
 from mirror_sites import Site
 from queue_jobs import Jobs
-from rest_client import Rest, eventually
+from rest_client import Rest
 from scripts.frames import request, text_field
 from scripts.group_offsets import commit_offsets
+from scripts.waiting import eventually
 
 WAYS = ["backup", "bucket", "mirror"]
 SECURED = {**AUTHORIZER, "super.users": "User:ANONYMOUS", "auto.create.topics.enable": "false"}

@@ -9,12 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from clusters import WITHOUT_BALANCER, Cluster
 from mirror_sites import Site
 from queue_jobs import Jobs
-from rest_client import Rest, eventually
+from rest_client import Rest
 from scripts.frames import request
 from scripts.ports import free_port
-from test_operation import WITHOUT_BALANCER, Cluster
+from scripts.waiting import eventually
 
 NOT_CONTROLLER = 41
 BROKER_REGISTRATION, UNREGISTER_BROKER = 62, 64

@@ -2,13 +2,12 @@
 
 import pytest
 
+from damaged_logs import damaged_node
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
-from mirror_sites import Site
+from mirror_sites import Site, mirrored
+from queue_commands import SMALL, Queue
 from queue_jobs import Jobs
-from rest_client import eventually
-from test_damage import damaged_node
-from test_mirrors import mirrored
-from test_queue_tools import SMALL, Queue
+from scripts.waiting import eventually
 
 
 @pytest.mark.seconds(40)

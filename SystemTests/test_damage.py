@@ -3,44 +3,21 @@
 import contextlib
 import json
 import re
-import time
 import urllib.request
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
 
+from clusters import Cluster
+from damaged_logs import SETTINGS, VALUES, create, damaged_node, flip, flip_within, segments, write
 from rest_client import Rest
 from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.ports import free_port
+from scripts.waiting import PATIENCE_SECONDS, TimedOut, eventually, wait_for
 from stored_features import batch_positions
-from test_operation import PATIENCE_SECONDS, WITHOUT_BALANCER, Cluster, wait_for
 
 OFFSETS = "__consumer_offsets"
-SETTINGS = {**WITHOUT_BALANCER, "offsets.topic.num.partitions": "1"}
-# Each record is a batch, and five of them fill a segment.
-VALUES = [f"record {number:02} ".encode() + b"x" * 3000 for number in range(22)]
 COMMITTED = 1000
-
-
-def create(cluster, replicas_by_topic):
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
-    topics = [
-        NewTopic(name, 1, replica_assignment=[replicas], config={"segment.bytes": "16384"})
-        for name, replicas in replicas_by_topic.items()
-    ]
-    for creation in admin.create_topics(topics).values():
-        creation.result(PATIENCE_SECONDS)
-    cluster.catch_up()
-
-
-def write(cluster, topics):
-    settings = {"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "batch.num.messages": 1}
-    producer = Producer(settings)
-    for topic in topics:
-        for value in VALUES:
-            producer.produce(topic, value)
-    assert producer.flush(PATIENCE_SECONDS) == 0
 
 
 def write_aborted(cluster, topic):
@@ -73,23 +50,8 @@ def read(cluster, topic, offset=OFFSET_BEGINNING):
             values.append(message.value())
 
 
-def segments(folder):
-    return sorted(folder.glob("*.log"))
-
-
 def stored_batches(folder):
     return b"".join(file.read_bytes()[: batch_positions(file)[-1]] for file in segments(folder))
-
-
-def flip(file, position, mask=1):
-    data = bytearray(file.read_bytes())
-    data[position] ^= mask
-    file.write_bytes(data)
-
-
-def flip_within(folder, pattern):
-    file = next(file for file in segments(folder) if pattern in file.read_bytes())
-    flip(file, file.read_bytes().index(pattern) + 5)
 
 
 def remove_segments(folder, *numbers):
@@ -137,16 +99,20 @@ def scrub(cluster, *words, status=0):
 
 def lead(cluster, node, topics):
     """Makes the node the leader, with all replicas in sync. Returns the topics in which that fails."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while topics and time.monotonic() < deadline:
+
+    def elect():
+        nonlocal topics
         cluster.dmq("topic", "elect-leaders", *topics, status=None)
-        time.sleep(0.1)
         states = {topic: cluster.partitions(topic)[0] for topic in topics}
         topics = [
             topic
             for topic, one in states.items()
             if one["leader"] != node or len(one["isr"]) < len(one["replicas"])
         ]
+        return not topics
+
+    with contextlib.suppress(TimedOut):
+        eventually(elect)
     return topics
 
 
@@ -207,17 +173,6 @@ def test_one_damaged_replica_of_three_harms_no_client_and_no_other_replica(syste
     assert 15 * 3000 < counts["dmq_damage_copied_bytes_total"] < 5 * 16384
     health = wait_for("health", lambda: "all is well" in (text := cluster.health()) and text)
     assert f"note: node {victim} has repaired" in health and "note: the last scrub ended" in health
-
-
-def damaged_node(system):
-    """A single node whose only copy of offset 7 of the topic "events" is damaged."""
-    cluster = Cluster(system, SETTINGS, voters=1)
-    create(cluster, {"events": [1]})
-    write(cluster, ["events"])
-    cluster.stop(1)
-    flip_within(cluster.data(1) / "events-0", VALUES[7])
-    cluster.start(1)
-    return cluster
 
 
 @pytest.mark.seconds(8)

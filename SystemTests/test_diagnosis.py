@@ -5,8 +5,9 @@ import re
 
 import pytest
 
-from scripts.ports import reserve
-from test_operation import Cluster, free_port, http, wait_for
+from clusters import Cluster, http
+from scripts.ports import free_port, reserve
+from scripts.waiting import wait_for
 
 SILENT = "broker {node} (is offline|does not respond): it answers no other node, so it is cut off, paused, or"
 STOPPED = ("broker {node} is offline: its process does not run", "start it")

@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from harness import AUTHORIZER, ROOT, Broker, listener
-from scripts.ports import free_port
+from clusters import Cluster
+from harness import AUTHORIZER, ROOT, listener
 
 pytestmark = [pytest.mark.release, pytest.mark.seconds(30)]
 
@@ -43,19 +43,7 @@ def java(system, class_path):
 @pytest.fixture
 def cluster(system):
     """The properties for a cluster of three nodes with default settings."""
-    addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
-    voters = ",".join(f"{number}@{address}" for number, address in enumerate(addresses, 1))
-    started = [
-        system.start(
-            "broker",
-            *[system.dmq, "server", "--listen", address, "--data-dir", system.new_path("data")],
-            *["--set", f"node.id={number}", "--set", f"controller.quorum.voters={voters}"],
-        )
-        for number, address in enumerate(addresses, 1)
-    ]
-    for process, log in started:
-        Broker(process, log)
-    return {"bootstrap.servers": ",".join(addresses)}
+    return Cluster(system, defaults={}).client_settings
 
 
 @pytest.fixture

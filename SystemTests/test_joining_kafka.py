@@ -8,9 +8,10 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from harness import BROKER_SECONDS, Broker
 from kafka_listener import FEATURES, FETCH, HEARTBEAT, VOTE, KafkaListener
-from rest_client import Rest, eventually
+from rest_client import Rest
 from scripts.frames import request
 from scripts.ports import free_port
+from scripts.waiting import eventually
 
 SMALL = {"dmq.lanes": 1, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
 REASSIGNMENT, UPDATE_FEATURES, CONTROLLER_REGISTRATION, ADD_VOTER, UNREGISTER_CONTROLLER = 45, 57, 70, 80, 94

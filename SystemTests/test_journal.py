@@ -10,7 +10,6 @@ import shutil
 import struct
 import subprocess
 import threading
-import time
 from collections import Counter
 from pathlib import Path
 
@@ -19,9 +18,9 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness import SCRIPTS
+from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
 
 TOPIC = "keyed"
-PATIENCE_SECONDS = 120
 # A journal needs several partitions on one lane, however many cores there are.
 SETTINGS = {"dmq.lanes": "2"}
 BLOCK = 4096
@@ -64,7 +63,7 @@ class Load:
 
     def wait_for_more(self, count):
         wanted = len(self.acknowledged) + count
-        wait_for(f"{wanted} acknowledgements", lambda: len(self.acknowledged) >= wanted)
+        wait_for(f"{wanted} acknowledgements", lambda: len(self.acknowledged) >= wanted, pause=SHORT_PAUSE)
 
     def _run(self):
         number = 0
@@ -79,19 +78,12 @@ class Load:
             self.acknowledged.add(int(message.key()))
 
 
-def wait_for(what, condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.005)
-
-
 def journals(data):
     return sorted(data.glob("dmq-journal-*"))
 
 
 def use_journal(load, data, count):
-    wait_for("a journal", lambda: journals(data))
+    wait_for("a journal", lambda: journals(data), pause=SHORT_PAUSE)
     load.wait_for_more(count)
 
 
@@ -116,7 +108,7 @@ def read_numbers(broker, partitions):
             numbers[int(message.key())] += 1
         return len(ended) == partitions
 
-    wait_for("the ends of all partitions", read)
+    wait_for("the ends of all partitions", read, pause=SHORT_PAUSE)
     consumer.close()
     return numbers
 
@@ -294,7 +286,9 @@ def test_a_replay_takes_little_memory(system):
     broker = system.broker({"dmq.lanes": "8"}, data)
     load = EvenLoad(broker, partitions=600)
     wait_for(
-        "a large journal", lambda: load.write() and sum(j.stat().st_size for j in journals(data)) > 128 << 20
+        "a large journal",
+        lambda: load.write() and sum(j.stat().st_size for j in journals(data)) > 128 << 20,
+        pause=SHORT_PAUSE,
     )
     at_work = peak_mebibytes(broker)
     broker.kill()
@@ -330,10 +324,10 @@ def test_writes_resume_on_btrfs_without_its_periodic_commit(system):
             ).status
             == 0
         )
-        wait_for("a refusal", lambda: not load.write())
+        wait_for("a refusal", lambda: not load.write(), pause=SHORT_PAUSE)
         assert system.run("sync", "-f", folder).status == 0
         (folder / "other").unlink()
-        wait_for("writes", load.write)
+        wait_for("writes", load.write, pause=SHORT_PAUSE)
         broker.kill()
 
 

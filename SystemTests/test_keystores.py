@@ -5,16 +5,15 @@ import os
 import re
 import shutil
 import ssl
-import time
 import urllib.request
 
 import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
-from harness import AUTHORIZER, BROKER_SECONDS, ROOT, Broker
-from rest_client import eventually
+from harness import AUTHORIZER, ROOT, Broker
 from scripts.ports import free_port
+from scripts.waiting import eventually, wait_for
 
 STORES = ROOT / "SystemTests/keystores"
 LOCATION = "listener.name.ssl.ssl.keystore.location"
@@ -158,10 +157,7 @@ def serves(broker, keystore):
 
 
 def wait_until_served(broker, keystore):
-    deadline = time.monotonic() + BROKER_SECONDS
-    while not serves(broker, keystore):
-        assert time.monotonic() < deadline, f"{keystore} is not served"
-        time.sleep(0.05)
+    wait_for(f"the certificate of {keystore}", lambda: serves(broker, keystore))
 
 
 @pytest.mark.filterwarnings("ignore:alter_configs")

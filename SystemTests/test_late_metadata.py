@@ -2,10 +2,11 @@
 
 import contextlib
 
+from clusters import Cluster
 from kafka_listener import KafkaListener
-from rest_client import Rest, eventually
+from rest_client import Rest
 from scripts.ports import free_port
-from test_operation import Cluster
+from scripts.waiting import eventually
 
 
 def test_a_new_topic_can_be_used_at_once(system):

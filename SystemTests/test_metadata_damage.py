@@ -6,16 +6,13 @@ import shutil
 
 import pytest
 
-from test_quorum import NODES, PATIENCE_SECONDS, Cluster, wait_for
-
-ALONE = {"controller.quorum.voters": ""}
+from clusters import ALONE, NODES, Quorum
+from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 
 @pytest.fixture
 def cluster(system):
-    cluster = Cluster(system)
-    yield cluster
-    cluster.stop(*cluster.processes, kills=True)
+    return Quorum(system)
 
 
 def flip(data, word):
@@ -32,8 +29,8 @@ def create(cluster, topic, *options):
 
 def test_a_damaged_voter_returns_and_removes_only_deleted_topics(cluster):
     for node in NODES:
-        cluster.start(node)
-    cluster.fill()
+        cluster.launch(node)
+    cluster.create_events()
     create(cluster, "deleted", "--replicas", 3)
     cluster.stop(1)
     cluster.must("topic", "delete", "deleted")
@@ -41,7 +38,7 @@ def test_a_damaged_voter_returns_and_removes_only_deleted_topics(cluster):
     flip(data, b"events")
     shutil.copytree(data / "deleted-0", data / "unknown-0")
     (data / "unknown-0/partition.metadata").write_text("version: 0\ntopic_id: " + "Q" * 22)
-    cluster.start(1)
+    cluster.launch(1)
     wait_for("the log is whole", lambda: "metadata log repaired" in cluster.log(1))
     wait_for("the deleted topic is gone", lambda: not list(data.glob("deleted-*")))
     cluster.wait_until_healthy()
@@ -51,48 +48,48 @@ def test_a_damaged_voter_returns_and_removes_only_deleted_topics(cluster):
 
 def test_the_only_voter_gives_up_records_only_on_request(cluster):
     def recover(*words):
-        return cluster.dmq("cluster", "recover-quorum", *cluster.options(1, ALONE), *words)
+        return cluster.attempt("cluster", "recover-quorum", *cluster.options(1, ALONE), *words)
 
-    cluster.start(1, ALONE)
+    cluster.launch(1, ALONE)
     for topic in ("events", "later"):
         create(cluster, topic)
     cluster.stop(1)
     flip(cluster.data(1), b"later")
-    cluster.start(1, ALONE)
-    assert cluster.processes[1].wait(PATIENCE_SECONDS) != 0
+    cluster.launch(1, ALONE)
+    assert cluster.running[1].wait(PATIENCE_SECONDS) != 0
     assert "--accept-loss" in cluster.log(1)
     assert "is damaged" in recover().stderr
     assert recover("--accept-loss").returncode == 0
-    cluster.start(1, ALONE)
+    cluster.launch(1, ALONE)
     assert cluster.count() == 1
     assert list(cluster.data(1).glob("later-0.*-stray"))
 
 
 def test_the_only_voter_begins_no_new_cluster_beside_its_failed_disk(cluster):
     settings = ALONE | {"log.dirs": f"{cluster.data(1)},{cluster.data('second')}"}
-    cluster.start(1, settings)
+    cluster.launch(1, settings)
     create(cluster, "events")
     cluster.stop(1)
     (cluster.data(1) / ".lock").unlink()
     (cluster.data(1) / ".lock").mkdir()
-    cluster.start(1, settings)
-    assert cluster.processes[1].wait(PATIENCE_SECONDS) != 0
+    cluster.launch(1, settings)
+    assert cluster.running[1].wait(PATIENCE_SECONDS) != 0
     assert "it has the metadata log" in cluster.log(1)
     assert (cluster.data("second") / "events-0").exists()
 
 
 def test_a_running_broker_keeps_replicas_that_a_recovered_quorum_lacks(cluster):
     for node in NODES:
-        cluster.start(node)
+        cluster.launch(node)
     cluster.wait_until_healthy()
     cluster.stop(1)
     create(cluster, "later", "--replicas", 2)
     cluster.stop(3, kills=True)
     wait_for(
         "the quorum is recovered",
-        lambda: cluster.dmq("cluster", "recover-quorum", *cluster.options(1), seconds=1).returncode == 0,
+        lambda: cluster.attempt("cluster", "recover-quorum", *cluster.options(1), seconds=1).returncode == 0,
     )
-    cluster.start(1)
+    cluster.launch(1)
     wait_for("the replica is closed", lambda: not (cluster.data(2) / "later-0").exists())
     assert b"record" in next(cluster.data(2).glob("later-0.*-stray/*.log")).read_bytes()
 
@@ -101,11 +98,11 @@ def test_a_fault_in_a_mapped_index_takes_only_its_directory_offline(cluster):
     def write():
         text = os.urandom(8000).hex() + "\n"
         # Less than replica.lag.time.max.ms: the leader must not wait for the replica on the failed disk.
-        assert cluster.dmq("produce", "failing", "--no-progress", text=text, seconds=25).returncode == 0
+        assert cluster.attempt("produce", "failing", "--no-progress", text=text, seconds=25).returncode == 0
 
     for node in NODES:
         directories = f"{cluster.data(node)},{cluster.data(f'second{node}')}"
-        cluster.start(node, {"log.dirs": directories, "replica.lag.time.max.ms": 300_000})
+        cluster.launch(node, {"log.dirs": directories, "replica.lag.time.max.ms": 300_000})
     cluster.wait_until_healthy()
     create(cluster, "failing", "--partitions", 1, "--replicas", 3)
     topic = json.loads(cluster.must("topic", "describe", "failing", "--json"))
@@ -116,6 +113,6 @@ def test_a_fault_in_a_mapped_index_takes_only_its_directory_offline(cluster):
     os.truncate(index, 0)
     for _ in range(3):
         write()
-    assert cluster.processes[follower].poll() is None
+    assert cluster.running[follower].poll() is None
     assert cluster.log(follower).count('event="log directory offline"') == 1
-    wait_for("the balancer knows", lambda: "has failed; in" in cluster.dmq("cluster", "balance").stdout)
+    wait_for("the balancer knows", lambda: "has failed; in" in cluster.attempt("cluster", "balance").stdout)

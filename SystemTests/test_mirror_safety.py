@@ -9,11 +9,10 @@ import pytest
 from confluent_kafka.admin import NewPartitions
 
 from harness import AUTHORIZER
-from mirror_sites import Site
-from rest_client import eventually
+from mirror_sites import OldBroker, Site
 from scripts.frames import request, text_field
 from scripts.ports import free_port
-from test_mirrors import OldBroker
+from scripts.waiting import eventually
 
 QUICK = {"dmq.mirror.metadata.interval.ms": 50}
 GUARDED = {**QUICK, **AUTHORIZER, "super.users": "User:ANONYMOUS"}

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import shutil
-import socket
 import socketserver
 import struct
 import threading
@@ -14,21 +13,11 @@ from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import NewPartitions
 
 from harness import AUTHORIZER, BROKER_SECONDS, PLAIN_ADMIN, ROOT
-from mirror_sites import QUICK, Site
-from rest_client import eventually
+from mirror_sites import KAFKA_2_1, QUICK, OldBroker, Site, mirrored
 from scripts.frames import request
 from scripts.group_offsets import commit_offsets
 from scripts.ports import free_port
-
-# The newest versions of Kafka 2.1 by API key, for all requests of a mirror.
-KAFKA_2_1 = {1: 10, 2: 4, 3: 7, 9: 5, 16: 2, 17: 1, 18: 2, 29: 1, 32: 2, 36: 0}
-
-
-def mirrored(system):
-    east, west = Site(system), Site(system)
-    east.create()
-    west.dmq(f"mirror create m --source {east.address} --topic t*")
-    return east, west
+from scripts.waiting import eventually
 
 
 @pytest.mark.seconds(10)
@@ -347,32 +336,6 @@ def test_tls_sasl_acls_and_the_throttle(system):
     west.dmq("mirror alter m --throttle 0")
     eventually(lambda: west.field("endOffset") == [5])
     assert "secret" not in west.dmq("mirror describe m --json") + str(system.logs())
-
-
-class OldBroker(socketserver.StreamRequestHandler):
-    """Answers ApiVersions and throttled fetches as Kafka 2.1 does, and passes other requests on."""
-
-    def handle(self):
-        with (
-            contextlib.suppress(OSError),
-            socket.create_connection(("127.0.0.1", self.server.port)) as broker,
-        ):
-            responses = broker.makefile("rb")
-            while request := self.rfile.read(int.from_bytes(self.rfile.read(4))):
-                key, version = struct.unpack(">hh", request[:4])
-                if key == 1 and self.server.is_over_quota:
-                    response = request[4:8] + struct.pack(">ihii", 100, 0, 0, 0)
-                elif key != 18:
-                    self.server.seen.add((key, version))
-                    broker.sendall(len(request).to_bytes(4) + request)
-                    response = responses.read(int.from_bytes(responses.read(4)))
-                elif version > KAFKA_2_1[key]:
-                    response = request[4:8] + struct.pack(">hi", 35, 0)
-                else:
-                    table = b"".join(struct.pack(">hhh", api, 0, last) for api, last in KAFKA_2_1.items())
-                    response = request[4:8] + struct.pack(">hi", 0, len(KAFKA_2_1)) + table
-                    response += bytes(4 if version else 0)
-                self.wfile.write(len(response).to_bytes(4) + response)
 
 
 def test_a_source_with_the_request_versions_and_quotas_of_kafka_2_1(system):

@@ -7,9 +7,9 @@ import threading
 import confluent_kafka
 import pytest
 
-from harness import AUTHORIZER, listener
-from test_operation import http, wait_for
-from test_tls import make_certificates, stores
+from clusters import http
+from harness import AUTHORIZER, listener, make_certificates, stores
+from scripts.waiting import wait_for
 
 USERS = {
     "sasl.enabled.mechanisms": "PLAIN",

@@ -1,7 +1,6 @@
 """Requests to a bucket: credentials, retries, deadlines and messages, mostly through `dmq bucket check`."""
 
 import json
-import re
 import ssl
 import time
 import urllib.parse
@@ -9,23 +8,21 @@ from pathlib import Path
 
 import pytest
 
-from object_stores import BUCKET, KEY_ID, SECRET, MockStore, Response, S3Server, error, iso_time
+from object_stores import (
+    BUCKET,
+    KEY_ID,
+    SECRET,
+    MockStore,
+    Response,
+    S3Server,
+    check,
+    error,
+    iso_time,
+    key_id,
+)
 from scripts.ports import free_port
 
 pytestmark = pytest.mark.usefixtures("mock_store")
-
-URL = f"s3://{BUCKET}/a b+c=é&"
-
-
-def check(system, *settings, status=0, url=URL):
-    finished = system.run(system.dmq, "bucket", "check", url, *[f"--store={pair}" for pair in settings])
-    assert finished.status == status, finished.output
-    assert SECRET not in finished.output
-    return finished.output
-
-
-def key_id(request):
-    return re.search(r"Credential=([^/]+)", request.headers["authorization"])[1]
 
 
 def test_requests_share_one_connection_and_leave_nothing(system, mock_store):

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from harness import AUTHORIZER, Broker
-from rest_client import TIMEOUT_SECONDS, Rest, eventually
+from rest_client import TIMEOUT_SECONDS, Rest
+from scripts.waiting import eventually
 
 QUICK = {
     "dmq.lanes": 1,

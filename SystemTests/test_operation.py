@@ -1,151 +1,16 @@
 """What an operator does with a cluster: rolling restarts, health, the balancer, drains and replacements."""
 
-import json
 import shutil
-import socket
 import threading
-import time
-import urllib.error
-import urllib.request
-from base64 import b64encode
 
 import confluent_kafka
 import pytest
 
+from clusters import WITHOUT_BALANCER, Cluster, http
 from harness import AUTHORIZER
 from scripts.group_offsets import fetch_offsets
-from scripts.ports import reserve
 from scripts.rest import Client
-
-PATIENCE_SECONDS = 120
-SETTINGS = {
-    "dmq.lanes": "1",
-    "offsets.topic.num.partitions": "4",
-    "transaction.state.log.num.partitions": "4",
-    "group.initial.rebalance.delay.ms": "0",
-}
-WITHOUT_BALANCER = {"dmq.balancer.enable": "false"}
-
-
-def wait_for(what, condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not (found := condition()):
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.1)
-    return found
-
-
-def free_port():
-    while True:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        if reserve(port):
-            return port
-
-
-class Cluster:
-    """Nodes with fixed ports and directories. The first `voters` of them form the quorum."""
-
-    def __init__(self, system, settings=None, voters=3):
-        self.system = system
-        self.addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, 6)}
-        self.running = {}
-        self.founders = range(1, voters + 1)
-        self.settings = {**SETTINGS, **(settings or {})}
-        self.start(*self.founders)
-
-    @property
-    def bootstrap(self):
-        return ",".join(self.addresses[node] for node in self.running)
-
-    def data(self, node):
-        return self.system.folder / f"node-{node}"
-
-    def settings_of(self, node):
-        own = {"node.id": node, "listeners": f"PLAINTEXT://{self.addresses[node]}"}
-        if node in self.founders:
-            own["controller.quorum.voters"] = ",".join(
-                f"{one}@{self.addresses[one]}" for one in self.founders
-            )
-        else:
-            own["controller.quorum.bootstrap.servers"] = self.addresses[1]
-        return {**self.settings, **own}
-
-    def start(self, *nodes, waits=True):
-        for node in nodes:
-            self.running[node] = self.system.start_broker(self.settings_of(node), self.data(node))
-        for node in nodes if waits else ():
-            wait_for(f"node {node}", lambda node=node: self.is_ready(node))
-
-    def is_ready(self, node):
-        assert self.running[node].poll() is None, f"node {node} has ended"
-        return self.http(node, "/health/ready")[0] == 200
-
-    def stop(self, node, kills=False):
-        process = self.running.pop(node)
-        process.kill() if kills else process.terminate()
-        process.wait(PATIENCE_SECONDS)
-
-    def http(self, node, path, body=None):
-        return http(self.addresses[node], path, body)
-
-    def dmq(self, *words, status=0):
-        finished = self.system.run(self.system.dmq, *words, "-b", self.bootstrap, seconds=PATIENCE_SECONDS)
-        assert status is None or finished.status == status, finished.output
-        return finished.output
-
-    def health(self):
-        return self.dmq("cluster", "health", status=None)
-
-    def balance(self, *words):
-        return json.loads(self.dmq("cluster", "balance", "--json", *words))
-
-    def partitions(self, topic):
-        _, answer = self.http(next(iter(self.running)), f"/api/v1/metadata/topics/{topic}")
-        return answer.get("partitions", [])
-
-    def replica_count(self, node):
-        topics = ("events", "__consumer_offsets", "__transaction_state")
-        return sum(node in partition["replicas"] for topic in topics for partition in self.partitions(topic))
-
-    def voters(self):
-        return sorted(voter["nodeId"] for voter in self.http(1, "/api/v1/raft/status")[1]["voters"])
-
-    def catch_up(self):
-        """Waits until every running node knows all changes so far. Health has only the controller's view."""
-        path = "/api/v1/metadata/brokers?consistency=linearizable"
-        wait_for("current metadata", lambda: all(self.http(node, path)[0] == 200 for node in self.running))
-
-    def wait_offline(self, node):
-        wait_for("the fencing", lambda: f"broker {node} is offline" in self.health())
-        self.catch_up()
-
-    def fill(self, count, size=1000):
-        producer = confluent_kafka.Producer({"bootstrap.servers": self.bootstrap})
-        for number in range(count):
-            producer.produce("events", b"x" * size, key=str(number))
-        assert producer.flush(PATIENCE_SECONDS) == 0
-
-    def throttle(self, rate):
-        """Slows down the replicas that are not in sync. None lifts the limit."""
-        self.dmq("config", "set", "--topic", "events", "follower.replication.throttled.replicas=*")
-        self.dmq("config", "set", "--broker", "all", f"follower.replication.throttled.rate={rate or 1 << 40}")
-
-
-def http(address, path, body=None, user=None):
-    """The status and the JSON of the response; status 0 without one."""
-    headers = {"Authorization": "Basic " + b64encode(f"{user}:secret".encode()).decode()} if user else {}
-    data = None if body is None else json.dumps(body).encode()
-    try:
-        with urllib.request.urlopen(
-            urllib.request.Request(f"http://{address}{path}", data, headers), timeout=60
-        ) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as error:
-        return error.code, json.load(error)
-    except OSError:
-        return 0, {}
+from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 
 class Load(threading.Thread):

@@ -4,7 +4,6 @@ The bytes follow the message definitions of Kafka 4.4, independently of dmq's sc
 """
 
 import re
-import time
 from struct import iter_unpack, pack, unpack
 
 from confluent_kafka import Producer
@@ -12,6 +11,7 @@ from confluent_kafka.admin import AdminClient
 
 from harness import BROKER_SECONDS, ROOT
 from scripts.frames import request, text_field
+from scripts.waiting import wait_for
 
 # In flexible versions: no tagged fields, a null, and the lengths of lists.
 END, NULL, EMPTY, ONE = b"\0", b"\0", b"\1", b"\2"
@@ -30,13 +30,13 @@ def short(data, position):
 
 def ask(broker, key, version, body, code_position=0):
     """Sends a flexible request. Returns the error code and the body after the throttle time."""
-    deadline = time.monotonic() + BROKER_SECONDS
-    while True:
+
+    def attempt():
         answer = request(broker.address, key, version, END + body + END)[5:]
         code = short(answer, code_position)
-        if code not in RETRIABLE or time.monotonic() > deadline:
-            return code, answer
-        time.sleep(0.05)
+        return code not in RETRIABLE and (code, answer)
+
+    return wait_for("a response without a retriable error", attempt)
 
 
 def with_coordinators(system):
@@ -145,10 +145,8 @@ def test_txn_offset_commit_6_has_topic_ids_and_its_own_errors(system):
     assert (commit(6, topic_id, "m", 99), commit(5, text("events"), "m", 99)) == (113, 22)
     assert commit(6, topic_id) == 0
     assert ask(broker, 26, 5, text("t") + producer + b"\1")[0] == 0
-    deadline = time.monotonic() + BROKER_SECONDS
-    while text("events") + ONE + pack(">iq", 0, 77) not in ask(broker, 9, 6, text("g") + NULL)[1]:
-        assert time.monotonic() < deadline, "the offset is not committed"
-        time.sleep(0.05)
+    committed = text("events") + ONE + pack(">iq", 0, 77)
+    wait_for("the committed offset", lambda: committed in ask(broker, 9, 6, text("g") + NULL)[1])
 
 
 def test_members_of_the_consumer_protocol_are_removed_and_delete_groups_3_has_messages(system):

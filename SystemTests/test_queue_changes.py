@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from clusters import WITHOUT_BALANCER, Cluster
 from mirror_sites import Site
 from queue_jobs import Jobs
-from rest_client import eventually
+from scripts.waiting import eventually
 from share_groups import Member
-from test_operation import WITHOUT_BALANCER, Cluster
 
 LETTERS = "errors.deadletterqueue"
 ONE_COORDINATOR = {"share.coordinator.state.topic.num.partitions": 1}

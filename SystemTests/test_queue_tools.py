@@ -8,75 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 import confluent_kafka
 import pytest
 
-from harness import Broker
-from rest_client import TIMEOUT_SECONDS, Rest, basic, eventually
-from scripts.ports import free_port
-from test_rest_administration import SECURED
+from clusters import Cluster
+from harness import SECURED_NODES
+from queue_commands import SMALL, Queue, values
+from rest_client import TIMEOUT_SECONDS, basic
+from scripts.waiting import eventually
 
 pytestmark = pytest.mark.seconds(5)
-
-SMALL = {"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"}
-
-
-class Queue:
-    """The topic `jobs` and the group `workers`, through one node."""
-
-    def __init__(self, system, address, headers=None):
-        self.system = system
-        self.address = address
-        self.rest = Rest(address, headers)
-
-    def dmq(self, line, status=0):
-        """Returns the standard output, or the standard error of a failure."""
-        command = [self.system.dmq, *line.split(), "-b", self.address]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
-        assert done.returncode == status, done
-        return done.stderr if status else done.stdout
-
-    def json(self, line):
-        return [json.loads(text) for text in self.dmq(f"{line} --json").splitlines()]
-
-    def create(self, settings="", partitions=1, **fields):
-        self.rest.create_topic("jobs", partitions, **fields)
-        self.dmq(f"config set --group workers share.auto.offset.reset=earliest {settings}")
-        return self
-
-    def write(self, values, partition=0, topic="jobs", **fields):
-        records = [{"value": value, **fields} for value in values]
-        self.rest.post(f"storage/topics/{topic}/partitions/{partition}", {"records": records}, 201)
-
-    def try_receive(self, query="", status=200):
-        return self.rest.post(f"queues/workers/topics/jobs/receive?{query}", status=status)
-
-    def receive(self, limit=1):
-        return eventually(lambda: self.try_receive(f"limit={limit}&waitMs=5s")["records"])
-
-    def acknowledge(self, **lists):
-        """Returns the errors by receipt."""
-        body = {verb: [record["receipt"] for record in records] for verb, records in lists.items()}
-        answer = self.rest.post("queues/workers/acknowledge", body)
-        assert answer["count"] + len(answer["failures"]) == sum(map(len, body.values()))
-        return {failure["receipt"]: failure["error"] for failure in answer["failures"]}
-
-    def drain(self):
-        return "".join(self.dmq("consume jobs --share workers --exit").split())
-
-    def with_each_state(self, key="k"):
-        """Leaves one record in flight, two blocked, three delayed and four dead without their letters."""
-        self.create(
-            "dmq.share.retry.backoff.ms=10m dmq.share.key.order.enable=true"
-            " errors.deadletterqueue.topic.name=dlq.jobs share.record.lock.duration.ms=1m"
-        )
-        self.write("abc", key=key)
-        self.write("defghij")
-        jobs = self.receive(10)
-        assert values(jobs) == "adefghij"
-        assert self.acknowledge(release=jobs[1:4], reject=jobs[4:]) == {}
-        return self
-
-
-def values(records):
-    return "".join(record["value"] for record in records)
 
 
 @pytest.fixture
@@ -216,26 +154,13 @@ def test_a_restored_queue_has_its_settings_and_its_unfinished_records(system, qu
     assert restored.drain() == ""
 
 
-def start_cluster(system, settings):
-    addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
-    voters = ",".join(f"{number}@{address}" for number, address in enumerate(addresses, 1))
-    started = []
-    for number, address in enumerate(addresses, 1):
-        own = {"node.id": number, "listeners": f"CLIENTS://{address}", "controller.quorum.voters": voters}
-        log = system.new_path("broker.log")
-        started.append(
-            (system.start_broker(SMALL | settings | own, log=log), log)
-        )
-    return [Broker(*one) for one in started]
-
-
 def wait_for_brokers(queue):
     eventually(lambda: json.dumps(queue.rest.get("metadata/brokers")).count("ONLINE") == 3)
 
 
 def test_any_node_serves_workers_with_their_own_permissions(system):
-    brokers = start_cluster(system, {**SECURED, "sasl.mechanism.inter.broker.protocol": "PLAIN"})
-    admin = Queue(system, brokers[0].address, basic("admin"))
+    cluster = Cluster(system, SECURED_NODES, defaults=SMALL, listener="CLIENTS")
+    admin = Queue(system, cluster.addresses[1], basic("admin"))
     wait_for_brokers(admin)
     admin.rest.create_topic("jobs")
     assert admin.try_receive()["records"] == []
@@ -246,7 +171,7 @@ def test_any_node_serves_workers_with_their_own_permissions(system):
     assert len(admin.rest.get(state)["records"]) <= stored + 2
     admin.write("abcd")
     body = {"accept": [admin.receive()[0]["receipt"]]}
-    bobs = [Queue(system, broker.address, basic("bob")) for broker in brokers]
+    bobs = [Queue(system, cluster.addresses[node], basic("bob")) for node in cluster.nodes]
 
     def refuses(bob, error):
         calls = (("topics/jobs/receive", None), ("acknowledge", body))
@@ -267,13 +192,12 @@ def test_any_node_serves_workers_with_their_own_permissions(system):
 
 
 def test_workers_read_all_leaders_and_outlast_one(system):
-    brokers = start_cluster(system, {"listener.security.protocol.map": "CLIENTS:PLAINTEXT"})
-    queue = Queue(system, brokers[0].address)
+    cluster = Cluster(system, defaults=SMALL)
+    queue = Queue(system, cluster.addresses[1])
     wait_for_brokers(queue)
     queue.create(partitions=3, replicationFactor=3)
     # A leader that lacks the group's setting would begin at the end of its partition.
-    path = "metadata/brokers?consistency=linearizable"
-    eventually(lambda: all(Rest(one.address).send("GET", path).status == 200 for one in brokers))
+    cluster.catch_up()
     with ThreadPoolExecutor() as pool:
         for partition in range(3):
             waiting = pool.submit(queue.receive)
@@ -296,7 +220,7 @@ def test_workers_read_all_leaders_and_outlast_one(system):
 
     work("abc")
     assert len(queue.rest.get("queues/workers")["members"]) == 1
-    brokers[2].kill()
+    cluster.stop(3, kills=True)
     work("def")
     worker.terminate()
     assert worker.wait(TIMEOUT_SECONDS) == 0

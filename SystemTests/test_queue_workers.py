@@ -10,12 +10,12 @@ from urllib.request import urlopen
 import pytest
 from confluent_kafka import Producer
 
+from clusters import Cluster
 from harness import ROOT
 from mirror_sites import Site
 from queue_jobs import Jobs
-from rest_client import eventually
+from scripts.waiting import eventually, wait_for
 from share_groups import Queue
-from test_operation import Cluster
 
 # A job is its name and its length in seconds.
 RUN = """
@@ -42,7 +42,11 @@ class Workers:
         eventually(lambda: len(self.jobs.describe()["members"]) == count)
         self.producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
         # Each worker has had a job, so each has its sessions.
-        eventually(lambda: self.send({"warm": 0.25}) or all("ends" in log.read_text() for _, log in self.all))
+        wait_for(
+            "a job for each worker",
+            lambda: self.send({"warm": 0.25}) or all("ends" in log.read_text() for _, log in self.all),
+            pause=0.2,
+        )
         self.await_end()
 
     def send(self, jobs, **fields):

@@ -1,143 +1,32 @@
 """The metadata quorum with real processes: new disks, a lost majority, new addresses and new listeners."""
 
 import json
-import os
-import random
 import shutil
 import subprocess
-import time
 
 import pytest
 
+from clusters import NODES, Quorum
 from harness import SCRIPTS
-from scripts.ports import reserve
-
-PATIENCE_SECONDS = 120
-NODES = (1, 2, 3)
-
-
-def free_port():
-    """A port that no other test uses. Nodes listen at it on several loopback addresses."""
-    while not reserve(port := random.SystemRandom().randrange(10_000, 19_990)):
-        pass
-    return port
-
-
-def wait_for(what, condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not (found := condition()):
-        assert time.monotonic() < deadline, f"waited in vain until {what}"
-        time.sleep(0.2)
-    return found
-
-
-class Cluster:
-    """Three voters. Node N listens on 127.0.0.N unless `hosts` says otherwise."""
-
-    def __init__(self, system):
-        self.system = system
-        self.port = free_port()
-        self.hosts = {node: f"127.0.0.{node}" for node in NODES}
-        self.environment = dict(os.environ)
-        self.processes = {}
-
-    def voters(self, port=None):
-        return ",".join(f"{node}@{self.hosts[node]}:{port or self.port}" for node in NODES)
-
-    def options(self, node, settings=None, name=None):
-        usual = {
-            "node.id": node,
-            "dmq.lanes": 1,
-            "log.dirs": self.data(name or node),
-            "listeners": f"PLAINTEXT://{self.hosts[node]}:{self.port}",
-            "controller.quorum.voters": self.voters(),
-        }
-        return [
-            word for pair in (usual | (settings or {})).items() for word in ("--set", "{}={}".format(*pair))
-        ]
-
-    def data(self, name):
-        return self.system.folder / f"data-{name}"
-
-    def log(self, name):
-        return (self.system.folder / f"node-{name}.log").read_text(errors="replace")
-
-    def start(self, node, settings=None, name=None):
-        command = [self.system.dmq, "server", *self.options(node, settings, name)]
-        with (self.system.folder / f"node-{name or node}.log").open("ab") as log:
-            self.processes[name or node] = subprocess.Popen(
-                command, stdout=log, stderr=log, env=self.environment
-            )
-
-    def stop(self, *names, kills=False):
-        stopped = [self.processes.pop(name) for name in names]
-        for process in stopped:
-            process.kill() if kills else process.terminate()
-        for process in stopped:
-            process.wait(PATIENCE_SECONDS)
-
-    def dmq(self, *words, text=None, seconds=5):
-        servers = ",".join(f"{self.hosts[node]}:{self.port}" for node in NODES)
-        command = [self.system.dmq, *map(str, words), "-b", servers, "--timeout", f"{seconds}s"]
-        return subprocess.run(
-            command, input=text, capture_output=True, text=True, env=self.environment, check=False
-        )
-
-    def must(self, *words, text=None):
-        finished = self.dmq(*words, text=text, seconds=PATIENCE_SECONDS)
-        assert finished.returncode == 0, finished.stderr
-        return finished.stdout
-
-    def quorum(self):
-        def ask():
-            finished = self.dmq("cluster", "quorum", "--json")
-            return finished.returncode == 0 and json.loads(finished.stdout)
-
-        return wait_for("the quorum has a leader", ask)
-
-    def disks(self):
-        """The directory IDs of the voters, by node."""
-        return {
-            node["id"]: node["directoryID"] for node in self.quorum()["nodes"] if node["role"] != "observer"
-        }
-
-    def wait_until_healthy(self):
-        def is_healthy():
-            finished = self.dmq("cluster", "health")
-            print(finished.stdout, finished.stderr)
-            return "all is well: 3 brokers, 3 voters" in finished.stdout and all(self.disks().values())
-
-        wait_for("the cluster is healthy", is_healthy)
-
-    def fill(self):
-        self.wait_until_healthy()
-        self.must("topic", "create", "events", "--partitions", 3, "--replicas", 3)
-        self.write(100)
-
-    def write(self, count):
-        self.must("produce", "events", "--no-progress", text="record\n" * count)
-
-    def count(self):
-        return len(self.must("consume", "events", "-e").splitlines())
+from scripts.ports import free_port
+from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 
 @pytest.fixture
 def cluster(system):
-    cluster = Cluster(system)
-    yield cluster
-    cluster.stop(*cluster.processes, kills=True)
+    return Quorum(system)
 
 
 @pytest.mark.seconds(25)
 def test_disks_are_replaced_in_turn_and_twins_change_nothing(cluster):
     for node in NODES:
-        cluster.start(node)
-    cluster.fill()
+        cluster.launch(node)
+    cluster.create_events()
     for node in (3, 2):
         before = cluster.disks()[node]
         cluster.stop(node)
         shutil.rmtree(cluster.data(node))
-        cluster.start(node)
+        cluster.launch(node)
         wait_for("the new disk votes", lambda n=node, old=before: cluster.disks().get(n, old) != old)
         cluster.wait_until_healthy()
         assert "this voter has another disk than the quorum knows" in cluster.log(node)
@@ -149,7 +38,7 @@ def test_disks_are_replaced_in_turn_and_twins_change_nothing(cluster):
         listener = f"PLAINTEXT://127.0.0.{10 + number}:{cluster.port}"
         # The twin of the leader takes the leader's address for its own, as after copying the settings.
         advertised = {"advertised.listeners": listener} if node != leader else {}
-        cluster.start(node, {"listeners": listener, **advertised}, name=f"twin{number}")
+        cluster.launch(node, {"listeners": listener, **advertised}, name=f"twin{number}")
     for twin in ("twin0", "twin1"):
         wait_for(
             "the twin gives up", lambda name=twin: "another process runs with node.id" in cluster.log(name)
@@ -163,11 +52,11 @@ def test_disks_are_replaced_in_turn_and_twins_change_nothing(cluster):
 @pytest.mark.seconds(25)
 def test_a_lost_majority_is_recovered_from_a_node_that_has_missed_changes(cluster):
     def recover(node, *words, seconds=1):
-        return cluster.dmq("cluster", "recover-quorum", *cluster.options(node), *words, seconds=seconds)
+        return cluster.attempt("cluster", "recover-quorum", *cluster.options(node), *words, seconds=seconds)
 
     for node in NODES:
-        cluster.start(node)
-    cluster.fill()
+        cluster.launch(node)
+    cluster.create_events()
     assert "in use by another process" in recover(1).stderr
     cluster.stop(1)
     assert "the quorum works" in recover(1, seconds=PATIENCE_SECONDS).stderr
@@ -186,7 +75,7 @@ def test_a_lost_majority_is_recovered_from_a_node_that_has_missed_changes(cluste
     # The worse survivor is chosen. Node 2 returns as an old voter, with later metadata and more records.
     assert "node 1 is the only voter now" in recover(1).stdout
     for node in NODES:
-        cluster.start(node)
+        cluster.launch(node)
     for node in (2, 3):
         wait_for("it is a broker", lambda n=node: cluster.log(n).count("unfenced by the controller") >= 2)
         cluster.must("cluster", "add-controller", node)
@@ -198,10 +87,10 @@ def test_a_lost_majority_is_recovered_from_a_node_that_has_missed_changes(cluste
 
 
 @pytest.mark.seconds(20)
-def test_nodes_find_each_other_at_new_addresses(cluster, system):
+def test_nodes_find_each_other_at_new_addresses(cluster, system, monkeypatch):
     def start_all(addresses, settings=lambda node: {}):
         for node, address in zip(NODES, addresses, strict=True):
-            cluster.start(
+            cluster.launch(
                 node, {"listeners": f"PLAINTEXT://127.0.0.{address}:{cluster.port}", **settings(node)}
             )
 
@@ -216,13 +105,14 @@ def test_nodes_find_each_other_at_new_addresses(cluster, system):
     names, library = system.new_path("names"), system.new_path("names.so")
     names.mkdir()
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SCRIPTS / "names_stand_in.c"], check=True)
-    cluster.environment |= {"LD_PRELOAD": str(library), "STAND_IN_NAMES": str(names)}
+    monkeypatch.setenv("LD_PRELOAD", str(library))
+    monkeypatch.setenv("STAND_IN_NAMES", str(names))
     start_all((1, 2, 3))
-    cluster.fill()
+    cluster.create_events()
 
     # All move at once, and only controller.quorum.voters says where to.
     cluster.stop(*NODES, kills=True)
-    cluster.hosts = {node: f"pod-{node}" for node in NODES}
+    cluster.move_to({node: f"pod-{node}" for node in NODES})
     publish((11, 12, 13))
     start_all((11, 12, 13), named)
     cluster.wait_until_healthy()
@@ -236,8 +126,8 @@ def test_nodes_find_each_other_at_new_addresses(cluster, system):
 
     # All move again, with bootstrap servers, which have no node IDs.
     cluster.stop(*NODES, kills=True)
-    cluster.hosts = {node: f"127.0.0.2{node}" for node in NODES}
-    servers = ",".join(f"{host}:{cluster.port}" for host in cluster.hosts.values())
+    cluster.move_to({node: f"127.0.0.2{node}" for node in NODES})
+    servers = ",".join(cluster.addresses.values())
     start_all(
         (21, 22, 23),
         lambda _: {"controller.quorum.voters": "", "controller.quorum.bootstrap.servers": servers},
@@ -266,11 +156,11 @@ def test_controllers_get_tls_in_three_rolling_restarts(cluster, system):
     def start(node, names):
         listeners = ",".join(f"{name}://127.0.0.{node}:{ports[name]}" for name in ["PLAINTEXT", *names])
         own = {"listeners": listeners, "controller.listener.names": ",".join(names)}
-        cluster.start(node, tls | own | {"controller.quorum.voters": cluster.voters(ports[names[0]])})
+        cluster.launch(node, tls | own | {"controller.quorum.voters": cluster.voters_at(ports[names[0]])})
 
     for node in NODES:
         start(node, ["OLD"])
-    cluster.fill()
+    cluster.create_events()
     for names in (["OLD", "NEW"], ["NEW", "OLD"], ["NEW"]):
         for node in NODES:
             cluster.stop(node)
@@ -287,6 +177,6 @@ def test_the_listener_of_nodes_need_not_be_the_first(cluster, system):
     for node in NODES:
         listeners = f"PLAINTEXT://127.0.0.{node}:{cluster.port},NEW://127.0.0.{node}:{port}"
         own = {"listeners": listeners, "inter.broker.listener.name": "NEW"}
-        cluster.start(node, tls | own | {"controller.quorum.voters": cluster.voters(port)})
-    cluster.fill()
+        cluster.launch(node, tls | own | {"controller.quorum.voters": cluster.voters_at(port)})
+    cluster.create_events()
     assert cluster.count() == 100

@@ -6,24 +6,11 @@ import http.client
 import confluent_kafka
 import pytest
 
-from harness import AUTHORIZER, Broker
-from rest_client import TIMEOUT_SECONDS, Rest, basic, eventually
+from clusters import NODES, WITHOUT_BALANCER, Cluster
+from harness import SECURED, SECURED_NODES
+from rest_client import TIMEOUT_SECONDS, Rest, basic
 from scripts.group_offsets import commit_offsets
-from test_quorum import NODES, free_port
-
-SECURED = {
-    "listeners": "CLIENTS://127.0.0.1:0,OTHER://127.0.0.1:0",
-    "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,OTHER:PLAINTEXT",
-    "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
-    "listener.name.clients.plain.sasl.jaas.config": (
-        'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret"'
-        ' user_node="secret" user_admin="secret" user_bob="secret";'
-    ),
-    "super.users": "User:admin;User:node",
-    "offsets.topic.num.partitions": "1",
-    "transaction.state.log.num.partitions": "1",
-    **AUTHORIZER,
-}
+from scripts.waiting import eventually
 
 
 @pytest.fixture
@@ -200,21 +187,13 @@ def test_partitions_are_added_and_the_readers_of_a_topic_are_listed(system):
 
 
 def secured_cluster(system):
-    ports = {node: free_port() for node in NODES}
-    common = {
-        **SECURED,
-        "controller.quorum.voters": ",".join(f"{node}@127.0.0.1:{port}" for node, port in ports.items()),
-        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    settings = {
+        **SECURED_NODES,
+        **WITHOUT_BALANCER,
         "sasl.mechanism.controller.protocol": "PLAIN",
         "dmq.lanes": "2",
-        "dmq.balancer.enable": "false",
     }
-    started = {}
-    for node, port in ports.items():
-        own = {"node.id": node, "listeners": f"CLIENTS://127.0.0.1:{port}"}
-        log = system.new_path("broker.log")
-        started[node] = (system.start_broker(common | own, log=log), log)
-    return {node: Broker(*pair) for node, pair in started.items()}, common
+    return Cluster(system, defaults=settings, listener="CLIENTS")
 
 
 def client_settings(rest):
@@ -298,8 +277,8 @@ def test_the_history_has_traffic_latency_lag_and_disk_use(admin):
 @pytest.mark.release
 @pytest.mark.seconds(40)
 def test_each_node_of_a_secured_cluster_answers_for_all_and_names_missing_brokers(system):
-    brokers, settings = secured_cluster(system)
-    admins = [Rest(broker.address, basic("admin")) for broker in brokers.values()]
+    cluster = secured_cluster(system)
+    admins = [Rest(cluster.addresses[node], basic("admin")) for node in NODES]
     admin = admins[0]
     eventually(lambda: all(one.get("history")["brokers"] == [1, 2, 3] for one in admins))
     admin.create_topic("t", 3, replicationFactor=3)
@@ -320,7 +299,7 @@ def test_each_node_of_a_secured_cluster_answers_for_all_and_names_missing_broker
     # Without HTTP a broker answers as one of an earlier release does.
     system.broker(
         {
-            **settings,
+            **cluster.settings_of(1),
             "node.id": "4",
             "process.roles": "broker",
             "listeners": "CLIENTS://127.0.0.1:0",
@@ -328,7 +307,7 @@ def test_each_node_of_a_secured_cluster_answers_for_all_and_names_missing_broker
         }
     )
     eventually(lambda: admin.get("history")["unsupportedBrokers"] == [4])
-    brokers[3].kill()
+    cluster.stop(3, kills=True)
     eventually(lambda: admin.get("history")["missingBrokers"] == [3])
 
     def marks():

@@ -5,7 +5,8 @@ import random
 import confluent_kafka
 import pytest
 
-from rest_client import TIMEOUT_SECONDS, Rest, eventually
+from rest_client import TIMEOUT_SECONDS, Rest
+from scripts.waiting import eventually
 
 RECORDS = "storage/topics/t/records"
 

@@ -7,9 +7,10 @@ import pytest
 from confluent_kafka import AcknowledgeType, KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewPartitions
 
-from harness import AUTHORIZER, Broker, listener
-from scripts.ports import free_port
-from share_groups import PATIENCE_SECONDS, Queue, attempts, wait_for
+from clusters import ALONE, Cluster
+from harness import AUTHORIZER, listener
+from scripts.waiting import SHORT_PAUSE, wait_for
+from share_groups import PATIENCE_SECONDS, Queue, attempts
 
 RELEASE, REJECT = AcknowledgeType.RELEASE, AcknowledgeType.REJECT
 QUICK = {
@@ -28,31 +29,8 @@ DEAD_LETTERS = {
 TAKES_DEAD_LETTERS = {"errors.deadletterqueue.group.enable": "true"}
 
 
-class Nodes:
-    """Brokers that keep their addresses and data when they restart."""
-
-    def __init__(self, system, count=1):
-        self.system = system
-        self.addresses = {number: f"127.0.0.1:{free_port()}" for number in range(1, count + 1)}
-        self.client = {"bootstrap.servers": ",".join(self.addresses.values())}
-        self.brokers = {}
-        self.start(*self.addresses)
-
-    def start(self, *numbers):
-        voters = ",".join(f"{number}@{address}" for number, address in self.addresses.items())
-        started = {}
-        for number in numbers:
-            settings = {**QUICK, "node.id": number, "listeners": f"PLAINTEXT://{self.addresses[number]}"}
-            if len(self.addresses) > 1:
-                settings["controller.quorum.voters"] = voters
-            data, log = self.system.folder / f"data-{number}", self.system.new_path("broker.log")
-            started[number] = self.system.start_broker(settings, data, log), log
-        self.brokers |= {number: Broker(*pair) for number, pair in started.items()}
-
-    def crash(self):
-        for broker in self.brokers.values():
-            broker.kill()
-        self.start(*self.addresses)
+def single_node(system):
+    return Cluster(system, ALONE, voters=1, defaults=QUICK)
 
 
 @pytest.fixture
@@ -61,7 +39,7 @@ def new_queue(system):
     queues = []
 
     def create(group=None, topic=None, partitions=1, client=None, name="jobs"):
-        queues.append(Queue(name, client or Nodes(system).client))
+        queues.append(Queue(name, client or single_node(system).client_settings))
         queues[-1].create(group or {}, topic or {}, partitions)
         return queues[-1]
 
@@ -147,13 +125,15 @@ def test_a_group_begins_at_the_end_but_misses_nothing_in_added_partitions(new_qu
         done.extend(member.poll())
         return done
 
-    wait_for("a record", receives_a_new_record)
+    wait_for("a record", receives_a_new_record, pause=SHORT_PAUSE)
     assert set(values(done)) == {"new"}
     queue.close_members()
     queue.admin.create_partitions([NewPartitions("jobs", 2)])["jobs"].result(PATIENCE_SECONDS)
     queue.send(["added"], partition=1)
     member = queue.member()
-    wait_for("the record of the added partition", lambda: "added" in values(member.work(1)))
+    wait_for(
+        "the record of the added partition", lambda: "added" in values(member.work(1)), pause=SHORT_PAUSE
+    )
 
 
 def test_a_group_begins_at_an_age(new_queue):
@@ -164,8 +144,8 @@ def test_a_group_begins_at_an_age(new_queue):
 
 
 def test_acknowledgements_and_delivery_counts_survive_a_crash(system, new_queue):
-    nodes = Nodes(system)
-    queue = new_queue(client=nodes.client)
+    nodes = single_node(system)
+    queue = new_queue(client=nodes.client_settings)
     queue.send(["flaky", "good", "bad"])
     member = queue.member()
     member.work(3, {"flaky": RELEASE, "bad": REJECT})
@@ -177,8 +157,8 @@ def test_acknowledgements_and_delivery_counts_survive_a_crash(system, new_queue)
 @pytest.mark.release
 @pytest.mark.seconds(40)
 def test_no_record_is_lost_or_follows_its_acceptance_while_each_node_fails(system, new_queue):
-    nodes = Nodes(system, 3)
-    queue = new_queue(partitions=3, client=nodes.client)
+    nodes = Cluster(system, defaults=QUICK)
+    queue = new_queue(partitions=3, client=nodes.client_settings)
     producer = queue.producer({"batch.num.messages": 10, "enable.idempotence": True})
     members = [queue.member({"max.poll.records": 10}) for _ in range(2)]
     seen, confirmed = set(), set()
@@ -193,16 +173,16 @@ def test_no_record_is_lost_or_follows_its_acceptance_while_each_node_fails(syste
         return len(seen) >= count
 
     def is_in_sync():
-        topics = AdminClient(nodes.client).list_topics(timeout=PATIENCE_SECONDS).topics.values()
+        topics = AdminClient(nodes.client_settings).list_topics(timeout=PATIENCE_SECONDS).topics.values()
         return all(len(each.isrs) == 3 for topic in topics for each in topic.partitions.values())
 
-    for number in nodes.addresses:
+    for number in nodes.founders:
         for partition in range(3):
             queue.send((f"{number}.{partition}.{job}" for job in range(100)), producer, partition=partition)
-        wait_for("some records", lambda count=300 * number - 250: has_seen(count))
+        wait_for("some records", lambda count=300 * number - 250: has_seen(count), pause=SHORT_PAUSE)
         wait_for("all replicas", is_in_sync)
-        nodes.brokers[number].kill()
-        wait_for("the other records", lambda count=300 * number: has_seen(count))
+        nodes.stop(number, kills=True)
+        wait_for("the other records", lambda count=300 * number: has_seen(count), pause=SHORT_PAUSE)
         nodes.start(number)
     assert len(confirmed) > len(seen) / 2
 
@@ -296,7 +276,7 @@ def test_records_that_compaction_removes_are_skipped_and_free_their_keys(system,
         address = queue.client["bootstrap.servers"]
         return "a2" not in system.run("kcat", "-Ceq", "-b", address, "-t", "jobs").output
 
-    wait_for("compaction", is_compacted)
+    wait_for("compaction", is_compacted, pause=SHORT_PAUSE)
     assert member.settle(held, dict.fromkeys(values(held), RELEASE)) == []
     done = []
     while len(done) < 3:
@@ -305,14 +285,16 @@ def test_records_that_compaction_removes_are_skipped_and_free_their_keys(system,
 
 
 def test_dead_letters_wait_for_their_topic_across_a_crash_and_keep_their_headers(system, new_queue):
-    nodes = Nodes(system)
-    queue = new_queue({**DEAD_LETTERS, "share.delivery.count.limit": 2}, client=nodes.client)
+    nodes = single_node(system)
+    queue = new_queue({**DEAD_LETTERS, "share.delivery.count.limit": 2}, client=nodes.client_settings)
     queue.send(["good", "bad", "flaky"], queue.producer({"compression.type": "zstd"}), headers={"trace": "7"})
     queue.member().work(4, {"flaky": RELEASE, "bad": REJECT})
     queue.close_members()
     nodes.crash()
     expect_nothing_ready(queue, queue.member())
-    letters = new_queue(topic=TAKES_DEAD_LETTERS, client=nodes.client, name="dlq.jobs").member().work(2)
+    letters = (
+        new_queue(topic=TAKES_DEAD_LETTERS, client=nodes.client_settings, name="dlq.jobs").member().work(2)
+    )
     assert [(letter.key(), letter.value()) for letter in letters] == [(b"b", b"bad"), (b"f", b"flaky")]
     assert dict(letters[0].headers()) == {
         "trace": b"7",
@@ -339,9 +321,9 @@ def test_the_back_off_doubles(new_queue):
 
 
 def test_no_record_comes_before_its_time_even_after_a_crash(system, new_queue):
-    nodes, hour = Nodes(system), 3_600_000
+    nodes, hour = single_node(system), 3_600_000
     group = {"dmq.share.deliver.at.enable": "true", "dmq.share.retry.backoff.ms": hour}
-    queue = new_queue(group, client=nodes.client)
+    queue = new_queue(group, client=nodes.client_settings)
     queue.send(["later"], headers={"dmq-deliver-at": str(int(time.time() * 1000) + hour)})
     queue.send(["flaky"])
     assert values(queue.member().work(1, {"flaky": RELEASE})) == ["flaky"]

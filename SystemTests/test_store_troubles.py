@@ -9,10 +9,8 @@ from pathlib import Path
 import pytest
 
 from mirror_sites import Site
-from object_stores import BUCKET, SECRET, Response, StoredObject, error
-from rest_client import eventually
-from test_object_store import check, key_id
-from test_tiered_storage import QUICK
+from object_stores import BUCKET, QUICK_TIERING, SECRET, Response, StoredObject, check, error, key_id
+from scripts.waiting import eventually
 
 pytestmark = pytest.mark.usefixtures("mock_store")
 
@@ -21,7 +19,7 @@ ENCRYPTION = "x-amz-server-side-encryption"
 
 
 def tiered(system):
-    site = Site(system, QUICK)
+    site = Site(system, QUICK_TIERING)
     site.dmq("topic create t -c remote.storage.enable=true -c local.retention.ms=1 -c segment.bytes=1MiB")
     return site
 
@@ -147,7 +145,7 @@ def test_the_restore_of_a_tiered_topic_keeps_pace_with_its_uploads(system, mock_
     site.write(["x" * 500_000] * 200)
     site.dmq(f"backup {folder}")
     site.broker.stop()
-    site = Site(system, {**QUICK, "dmq.remote.storage.url": f"s3://{BUCKET}/other"})
+    site = Site(system, {**QUICK_TIERING, "dmq.remote.storage.url": f"s3://{BUCKET}/other"})
     mock_store.intercept = lambda asked: Response(500) if "/segments/" in asked.path else None
     restore, log = system.start("restore", system.dmq, "restore", folder, "-b", site.address)
     eventually(lambda: "waits for the uploads" in log.read_text() or restore.poll() is not None)

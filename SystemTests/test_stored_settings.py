@@ -1,31 +1,7 @@
 """Values in the metadata log that Kafka or a later release has written."""
 
-from mirror_sites import Site
-from rest_client import eventually
-
-
-def checksum(data):
-    value = 0xFFFFFFFF
-    for byte in data:
-        value ^= byte
-        for _ in range(8):
-            value = value >> 1 ^ (0x82F63B78 if value & 1 else 0)
-    return (value ^ 0xFFFFFFFF).to_bytes(4)
-
-
-def restart_with(site, replacements):
-    """Replaces texts in the metadata by others of the same length."""
-    site.broker.stop()
-    folder = site.data / "__cluster_metadata-0"
-    for file in [*folder.glob("*.log"), *folder.glob("*.checkpoint")]:
-        rest, written = file.read_bytes(), b""
-        for old, new in replacements.items():
-            rest = rest.replace(old.encode(), new.encode())
-        while length := int.from_bytes(rest[8:12]):
-            batch, rest = rest[: 12 + length], rest[12 + length :]
-            written += batch[:17] + checksum(batch[21:]) + batch[21:]
-        file.write_bytes(written + rest)
-    site.start()
+from mirror_sites import Site, restart_with
+from scripts.waiting import eventually
 
 
 def test_no_stored_value_falls_back_to_a_default_that_deletes(system):

@@ -12,54 +12,26 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, OffsetSpec
 
-from harness import ROOT, Broker
-from object_stores import BUCKET, SECRET, Response, S3Server, StoredObject, error
-from rest_client import TIMEOUT_SECONDS, Rest, eventually
+from clusters import Cluster
+from harness import ROOT
+from object_stores import BUCKET, QUICK_TIERING, SECRET, Response, S3Server, StoredObject, error
+from rest_client import TIMEOUT_SECONDS, Rest
 from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.ports import free_port
+from scripts.waiting import eventually
 
 pytestmark = pytest.mark.usefixtures("mock_store")
 
-URL = f"s3://{BUCKET}/main"
-QUICK = {
-    "dmq.lanes": 2,
-    "dmq.remote.storage.url": URL,
-    "dmq.remote.storage.retries": 0,
-    "dmq.remote.storage.timeout.ms": "3s",
-    "dmq.remote.chunk.bytes": "64KiB",
-    "dmq.remote.describe.interval.ms": 200,
-    "dmq.remote.upload.interval.ms": 500,
-    "remote.log.manager.task.interval.ms": 200,
-    "log.retention.check.interval.ms": 200,
-    "log.segment.delete.delay.ms": 0,
-    "offsets.topic.num.partitions": 2,
-    "transaction.state.log.num.partitions": 1,
-}
+URL = QUICK_TIERING["dmq.remote.storage.url"]
 
 
-class Cluster:
+class TieredCluster(Cluster):
     """Nodes with the topic `events`."""
 
     def __init__(self, system, count=1, settings=None):
-        self.system = system
-        self.data = system.new_path("nodes")
-        addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, count + 1)}
-        voters = {"controller.quorum.voters": ",".join(f"{node}@{at}" for node, at in addresses.items())}
-        started = []
-        for node, address in addresses.items():
-            own = {
-                **QUICK,
-                **voters,
-                "node.id": node,
-                "listeners": f"PLAINTEXT://{address}",
-                **(settings or {}),
-            }
-            log = system.new_path("broker.log")
-            started.append((system.start_broker(own, self.data / str(node), log), log))
-        self.brokers = [Broker(*pair) for pair in started]
-        self.address = addresses[1]
-        self.client = {"bootstrap.servers": ",".join(addresses.values())}
-        self.admin = AdminClient(self.client)
+        super().__init__(system, settings, count, defaults=QUICK_TIERING)
+        self.address = self.addresses[1]
+        self.admin = AdminClient(self.client_settings)
         eventually(lambda: len(self.admin.list_topics(timeout=TIMEOUT_SECONDS).brokers) == count)
 
     def dmq(self, *arguments, status=0):
@@ -74,7 +46,7 @@ class Cluster:
         written = []
         transactional = {} if commits is None else {"transactional.id": "writer"}
         producer = Producer(
-            {**self.client, **transactional, "enable.idempotence": True, "batch.size": 20_000}
+            {**self.client_settings, **transactional, "enable.idempotence": True, "batch.size": 20_000}
         )
         if transactional:
             producer.init_transactions(TIMEOUT_SECONDS)
@@ -97,7 +69,13 @@ class Cluster:
     def consumer(self):
         settings = {"enable.auto.commit": False, "enable.partition.eof": True, "auto.offset.reset": "error"}
         return Consumer(
-            {**self.client, **settings, "group.id": "readers", "check.crcs": True, "fetch.wait.max.ms": 50}
+            {
+                **self.client_settings,
+                **settings,
+                "group.id": "readers",
+                "check.crcs": True,
+                "fetch.wait.max.ms": 50,
+            }
         )
 
     def read(self, *starts):
@@ -127,9 +105,8 @@ class Cluster:
 
     def destroy(self):
         self.admin = None
-        for broker in self.brokers:
-            broker.kill()
-        shutil.rmtree(self.data)
+        self.stop(*self.nodes, kills=True)
+        shutil.rmtree(self.folder)
 
 
 def run(system, *arguments, status=0, program="dmq"):
@@ -159,7 +136,7 @@ def await_manifests(system, ends):
 def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, monkeypatch, kind):
     server = S3Server(system, kind, free_port())
     monkeypatch.setenv("AWS_ENDPOINT_URL", server.url)
-    old = Cluster(system, 3)
+    old = TieredCluster(system, 3)
     old.create("-p", 3, "-r", 3, "-c", "retention.ms=86400000")
     old.dmq("topic", "create", "plain", "-c", "cleanup.policy=compact")
     written = old.write(900, 3) + old.write(30, 3, commits=False) + old.write(30, 3, commits=True)
@@ -185,7 +162,7 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
     old.destroy()
     server.process.send_signal(signal.SIGCONT)
 
-    new = Cluster(system, 3, {"dmq.remote.storage.retries": 3})
+    new = TieredCluster(system, 3, {"dmq.remote.storage.retries": 3})
     report = new.dmq("restore", URL)
     assert [int(end) for end in re.findall(r"^events +\d +0 +(\d+)", report, re.M)] == ends
     assert "2 topics and 1 group restored" in report
@@ -221,7 +198,7 @@ def check_other_client(cluster, written):
 @pytest.mark.seconds(5)
 def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(system, mock_store):
     mock_store.intercept = lambda _: error(503, "SlowDown")
-    cluster = Cluster(system)
+    cluster = TieredCluster(system)
     cluster.create()
     written = cluster.write(100)
     rest = Rest(cluster.address)
@@ -246,7 +223,7 @@ def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(syste
 @pytest.fixture
 def lost_records(system):
     """The records of a destroyed broker, which are an hour old."""
-    cluster = Cluster(system)
+    cluster = TieredCluster(system)
     cluster.create()
     written = []
     for _ in range(2):
@@ -259,9 +236,9 @@ def lost_records(system):
 
 @pytest.mark.seconds(5)
 def test_a_restore_downloads_no_records_and_endangers_none(system, mock_store, lost_records):
-    other = Cluster(system, settings={"dmq.remote.storage.url": f"{URL}-other"})
+    other = TieredCluster(system, settings={"dmq.remote.storage.url": f"{URL}-other"})
     assert f"dmq.remote.storage.url={URL}\n" in other.dmq("restore", URL, status=1)
-    cluster = Cluster(system, settings={"log.retention.minutes": 1})
+    cluster = TieredCluster(system, settings={"log.retention.minutes": 1})
     assert "no tiered topic" in cluster.dmq("restore", f"{URL}-typo", status=1)
     assert "has no topic" in cluster.dmq("restore", URL, "-t", "x*", status=1)
     assert "no such archive" in cluster.dmq("restore", URL, "--archive", "x", status=1)
@@ -335,7 +312,7 @@ def test_the_benchmarks_run_on_minio(system, monkeypatch):
 
 @pytest.mark.release
 def test_a_throttled_upload_may_take_longer_than_the_time_out(system):
-    cluster = Cluster(system, settings={"remote.log.manager.copy.max.bytes.per.second": 100_000})
+    cluster = TieredCluster(system, settings={"remote.log.manager.copy.max.bytes.per.second": 100_000})
     cluster.create()
     written = cluster.write(900)
     cluster.await_eviction()
@@ -344,18 +321,18 @@ def test_a_throttled_upload_may_take_longer_than_the_time_out(system):
 
 @pytest.mark.release
 def test_a_broker_stops_while_an_upload_hangs(system, mock_store):
-    cluster = Cluster(system, settings={"dmq.remote.storage.timeout.ms": "10m"})
+    cluster = TieredCluster(system, settings={"dmq.remote.storage.timeout.ms": "10m"})
     mock_store.intercept = lambda one: "/segments/" in one.path and Response(headers={"Content-Length": "1"})
     cluster.create()
     cluster.write(1)
     eventually(lambda: any("/segments/" in one.path for one in mock_store.requests))
-    assert cluster.brokers[0].stop() == 0
+    assert cluster.stop(1) == [0]
 
 
 @pytest.mark.release
 def test_a_download_limit_holds_reads_back_until_it_is_lifted(system):
     limit = "remote.log.manager.fetch.max.bytes.per.second"
-    cluster = Cluster(system, settings={limit: 1000})
+    cluster = TieredCluster(system, settings={limit: 1000})
     cluster.create()
     written = cluster.write(900)
     cluster.await_eviction()
@@ -369,7 +346,7 @@ def test_a_download_limit_holds_reads_back_until_it_is_lifted(system):
 @pytest.mark.release
 def test_a_search_by_time_ends_while_the_store_hangs(system, mock_store):
     limits = {"dmq.remote.storage.timeout.ms": "10m", "remote.list.offsets.request.timeout.ms": 300}
-    cluster = Cluster(system, settings=limits)
+    cluster = TieredCluster(system, settings=limits)
     cluster.create()
     moment = cluster.write(10)[5][2]
     cluster.await_eviction()
@@ -381,7 +358,7 @@ def test_a_search_by_time_ends_while_the_store_hangs(system, mock_store):
 
 @pytest.mark.release
 def test_consumers_and_queues_pass_the_gaps_of_a_topic_that_was_compacted(system):
-    cluster = Cluster(system, settings={"log.cleaner.backoff.ms": 100})
+    cluster = TieredCluster(system, settings={"log.cleaner.backoff.ms": 100})
     settings = ["cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0"]
     cluster.dmq("topic", "create", "events", *[word for one in settings for word in ("-c", one)])
     for count in (300, 200, 100, 1):
@@ -400,7 +377,7 @@ def test_consumers_and_queues_pass_the_gaps_of_a_topic_that_was_compacted(system
 
 @pytest.mark.release
 def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_store):
-    cluster = Cluster(system)
+    cluster = TieredCluster(system)
     cluster.create()
     cluster.write(10)
     await_manifests(system, cluster.await_eviction())
@@ -417,11 +394,11 @@ def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_s
 
 @pytest.mark.release
 def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(system):
-    old = Cluster(system, 3)
+    old = TieredCluster(system, 3)
     old.create("-r", 3)
     written = old.write(10)
     await_manifests(system, old.await_eviction())
-    new = Cluster(system, settings={"dmq.remote.sweep.interval.ms": 200})
+    new = TieredCluster(system, settings={"dmq.remote.sweep.interval.ms": 200})
     new.dmq("restore", URL, "--take-over")
     written += new.write(5)
     new.await_eviction()

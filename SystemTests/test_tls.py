@@ -7,14 +7,9 @@ import ssl
 
 import pytest
 
-from harness import AUTHORIZER, PLAIN_ADMIN, listener
+from harness import AUTHORIZER, PLAIN_ADMIN, listener, make_certificates, stores
 
 CLIENTS = ["kcat", "confluent-kafka", "kafka-python", "aiokafka"]
-
-
-def make_certificates(system, folder, *options):
-    made = system.run(system.dmq, "tls", "make-test-certificates", folder, "--host", "127.0.0.1", *options)
-    assert made.status == 0
 
 
 @pytest.fixture
@@ -24,14 +19,6 @@ def certificates(system):
     make_certificates(system, folder)
     make_certificates(system, folder / "foreign")
     return folder
-
-
-def stores(certificates):
-    return {
-        "ssl.keystore.type": "PEM",
-        "ssl.keystore.location": f"{certificates}/node.pem",
-        "ssl.truststore.location": f"{certificates}/ca.pem",
-    }
 
 
 @pytest.fixture

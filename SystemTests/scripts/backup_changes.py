@@ -17,10 +17,11 @@ import confluent_kafka
 
 from backup import dmq as run_dmq
 from backup import interrupt, producer
-from checks import confluent_admin_client, create, eventually
+from checks import confluent_admin_client, create
 from group_offsets import fetch_offsets
 from kill import PATIENCE_SECONDS, Broker
 from stored_data import read_partition, reader
+from waiting import wait_for
 
 PR_CAPBSET_DROP, CAP_DAC_OVERRIDE = 24, 1
 
@@ -122,7 +123,7 @@ def compaction(site):
         site.write("accounts", "x", key="other")
         return len({row[1] for row in records(site.source, "accounts")}) == 2
 
-    eventually("the key is forgotten", is_forgotten)
+    wait_for("the key is forgotten", is_forgotten)
     # Compaction ends, so that the source stays as it is backed up.
     site.dmq("config", "set", "--topic", "accounts", "cleanup.policy=delete", "delete.retention.ms=1d")
     site.source.stop()
@@ -149,7 +150,7 @@ def slow_compacted_copy(site):
         keys = [row[1] for row in records(site.source, "accounts")]
         return keys[-1] not in keys[:3]
 
-    eventually("the topic is compacted", is_compacted)
+    wait_for("the topic is compacted", is_compacted)
     site.dmq("quota", "set", "--client", "slow", "consumer_byte_rate=1000000")
     assert "delete.retention.ms" in site.back_up("--client-id", "slow", status=1)
     assert "--incomplete" in site.on_target("restore", site.backup, status=1)
@@ -243,7 +244,7 @@ def compacted_truncation(site):
         site.write("accounts", "later", key="other")
         return first not in records(site.source, "accounts")
 
-    eventually("a record is compacted away", has_gap)
+    wait_for("a record is compacted away", has_gap)
     assert site.restored("accounts", path=earlier_file(site.back_up(status=1))) == before
 
 

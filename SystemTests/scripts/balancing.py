@@ -25,18 +25,11 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from cluster import Node
 from group_offsets import fetch_offsets
 from kill import free_port
+from waiting import wait_for
 
 TOPIC = "events"
 RECORD_BYTES = 1000
 FILL_RECORD_BYTES = 100_000
-
-
-def wait_for(what, condition, seconds):
-    deadline = time.monotonic() + seconds
-    while not (found := condition()):
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.25)
-    return found
 
 
 class Writer(threading.Thread):
@@ -87,7 +80,7 @@ class Scenario:
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 2})
 
     def wait(self, what, condition):
-        return wait_for(what, condition, self.options.patience)
+        return wait_for(what, condition, self.options.patience, pause=0.25)
 
     def metadata(self):
         """Brokers that start, or were killed, close the connection."""
@@ -129,7 +122,7 @@ class Scenario:
         self.admin.create_topics([NewTopic(TOPIC, count, 3)])[TOPIC].result()
         # Creates __consumer_offsets.
         consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "readers"})
-        fetch_offsets(consumer, [TopicPartition(TOPIC, 0)])
+        fetch_offsets(consumer, [TopicPartition(TOPIC, 0)], self.options.patience)
         consumer.close()
         settings = {"enable.idempotence": True, "queue.buffering.max.kbytes": 100_000}
         producer = Producer({"bootstrap.servers": self.bootstrap, **settings})

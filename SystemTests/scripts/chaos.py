@@ -23,11 +23,11 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 from kill import free_port
 from ports import reserve
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "events"
 PARTITION_COUNT = 6
 NODES = (1, 2, 3)
-PATIENCE_SECONDS = 120
 
 # The arguments of dmq chaos, the trouble in REST, and what the log and health say.
 FAULTS = {
@@ -41,11 +41,10 @@ FAULTS = {
 }
 
 
-def wait_for(what, condition):
+def timed(what, condition):
+    """Waits for the condition, and prints how long that took."""
     start = time.monotonic()
-    while not (found := condition()):
-        assert time.monotonic() < start + PATIENCE_SECONDS, f"waited in vain for {what}"
-        time.sleep(0.25)
+    found = wait_for(what, condition, pause=0.25)
     print(f"{time.monotonic() - start:5.1f} s: {what}")
     return found
 
@@ -96,7 +95,7 @@ class Cluster:
         count = str(PARTITION_COUNT)
         created = self.dmq("topic", "create", topic, "--partitions", count, "--replicas", "3", *options)
         assert created.returncode == 0, created.stderr
-        wait_for("node 1 knows the topic", lambda: f'"{topic}"' in self.get(1, "/api/v1/metadata/topics"))
+        timed("node 1 knows the topic", lambda: f'"{topic}"' in self.get(1, "/api/v1/metadata/topics"))
 
 
 def end(process):
@@ -133,7 +132,7 @@ class Writer(threading.Thread):
 
     def wait_for_new_records(self):
         first = self.round + 1
-        wait_for("all partitions take records", lambda: min(self.progress) >= first)
+        timed("all partitions take records", lambda: min(self.progress) >= first)
 
 
 def check_reports(cluster, node, other, trouble, problem):
@@ -144,22 +143,22 @@ def check_reports(cluster, node, other, trouble, problem):
             one["path"]: one["trouble"] for one in cluster.overview(other)["directories"] if one["trouble"]
         }
 
-    wait_for("REST names the disk", lambda: troubles() == {path: trouble})
+    timed("REST names the disk", lambda: troubles() == {path: trouble})
     line = f"log directory {path} of broker {node} {problem}"
-    wait_for("health names the disk", lambda: line in cluster.dmq("cluster", "health", via=other).stdout)
-    wait_for(
+    timed("health names the disk", lambda: line in cluster.dmq("cluster", "health", via=other).stdout)
+    timed(
         "log-dirs names the cause",
         lambda: f", {trouble.lower()}:" in cluster.dmq("log-dirs", via=other).stdout,
     )
     metric = f'dmq_log_directory_{trouble.lower()}{{path="{path}"}} 1'
-    wait_for("a metric names the disk", lambda: metric in cluster.get(node, "/metrics"))
+    timed("a metric names the disk", lambda: metric in cluster.get(node, "/metrics"))
 
 
 def check_fault(cluster, writer, name, strikes_controller):
     arguments, trouble, event, problem = FAULTS[name]
-    before = wait_for("the preferred leaders", cluster.settled_leaders)
+    before = timed("the preferred leaders", cluster.settled_leaders)
     assert set(before) == set(NODES), before
-    controller = wait_for("a controller", lambda: max(cluster.overview(1)["controllerId"], 0))
+    controller = timed("a controller", lambda: max(cluster.overview(1)["controllerId"], 0))
     node = controller if strikes_controller else controller % 3 + 1
     other = node % 3 + 1
     others = sorted(set(NODES) - {node})
@@ -169,12 +168,12 @@ def check_fault(cluster, writer, name, strikes_controller):
     chaos = subprocess.Popen(command)
     atexit.register(end, chaos)
 
-    wait_for("other nodes lead", lambda: all(leader in others for leader, _ in cluster.partitions(other)))
+    timed("other nodes lead", lambda: all(leader in others for leader, _ in cluster.partitions(other)))
     if event:
-        wait_for(
+        timed(
             "the replicas leave", lambda: all(in_sync == others for _, in_sync in cluster.partitions(other))
         )
-        wait_for(
+        timed(
             "the log names the disk",
             lambda: any(
                 event in line and f"node-{node}" in line for line in cluster.log(node)[logged:].splitlines()
@@ -183,15 +182,15 @@ def check_fault(cluster, writer, name, strikes_controller):
     writer.wait_for_new_records()
     if trouble:
         check_reports(cluster, node, other, trouble, problem)
-        wait_for("another controller", lambda: cluster.overview(other)["controllerId"] in others)
+        timed("another controller", lambda: cluster.overview(other)["controllerId"] in others)
         assert [in_sync for _, in_sync in cluster.partitions(other)] == [others] * PARTITION_COUNT
 
     end(chaos)
-    wait_for("the leaders return", lambda: cluster.settled_leaders() == before)
-    wait_for("health", lambda: cluster.dmq("cluster", "health").returncode == 0)
+    timed("the leaders return", lambda: cluster.settled_leaders() == before)
+    timed("health", lambda: cluster.dmq("cluster", "health").returncode == 0)
     if event:
         recovery = "has free space again" if name == "full" else "has recovered"
-        wait_for("the log says so", lambda: recovery in cluster.log(node)[logged:])
+        timed("the log says so", lambda: recovery in cluster.log(node)[logged:])
     writer.wait_for_new_records()
 
 

@@ -11,8 +11,8 @@ import os
 import subprocess
 from pathlib import Path
 
-from brokers import wait_for
 from kill import Broker
+from waiting import SHORT_PAUSE, wait_for
 
 RECORD_COUNT = 3000
 SECONDS = 30
@@ -53,7 +53,7 @@ def check(program: str, directory: Path) -> None:
         drop_from_page_cache(segment)
 
     backfill = consume(broker, "old")
-    wait_for("a read from the disk", mark.exists, SECONDS)
+    wait_for("a read from the disk", mark.exists, SECONDS, SHORT_PAUSE)
     produce(broker, "new", b"recent\n")
     assert consume(broker, "new").communicate(timeout=SECONDS)[0] == b"recent\n"
     mark.unlink()

@@ -10,12 +10,12 @@ import threading
 
 import confluent_kafka
 
-from brokers import wait_for
 from browser import Browser
 from console import MARKUP, Person
 from console_pages import check_looks, fill
 from console_steps import change, go, reload, texts
 from kill import PATIENCE_SECONDS
+from waiting import wait_for
 
 PREFIX = "/kafka"
 

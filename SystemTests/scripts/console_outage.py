@@ -4,13 +4,14 @@ import argparse
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from brokers import Cluster, wait_for
+from brokers import Cluster
 from browser import Browser
 from console import Person, ask
 from console_pages import check_looks, visit
 from console_steps import go, texts
 from kill import PATIENCE_SECONDS
 from replicas import online_count
+from waiting import wait_for
 
 
 def check_worst_finding(person, words):

@@ -4,11 +4,11 @@ import json
 import pathlib
 import sys
 
-from brokers import wait_for
 from browser import Browser
 from console import MARKUP, Person, ask, commit
 from console_pages import check_looks, fill, visit
 from console_steps import change, go, reload, texts
+from waiting import wait_for
 
 # 2023-11-14 22:13:20 UTC
 START = 1_700_000_000_000

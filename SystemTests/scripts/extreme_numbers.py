@@ -10,10 +10,10 @@ import http.client
 import json
 import socket
 import struct
-import time
 import urllib.parse
 
 import rest
+from waiting import wait_for
 
 NAME = "numbers"
 LONGS = [-(2**63), 2**63 - 1]
@@ -61,11 +61,16 @@ def commit(client, partition, offset):
 def prepare(client):
     config = {"message.timestamp.after.max.ms": str(LONGS[1])}
     client.post(rest.TOPICS, {"topicName": NAME, "numPartitions": 5, "config": config})
-    deadline = time.monotonic() + rest.PATIENCE_SECONDS
+
+    def store(partition, timestamp, offset):
+        wait_for(
+            f"the acceptance of timestamp {timestamp} and offset {offset}",
+            lambda: produce(client, partition, timestamp) and commit(client, partition, offset),
+        )
+
     places = [(LONGS[0], 0), (LONGS[1], 0), (0, LONGS[0]), (0, LONGS[0]), (0, LONGS[1])]
     for partition, (timestamp, offset) in enumerate(places):
-        while not (produce(client, partition, timestamp) and commit(client, partition, offset)):
-            assert time.monotonic() < deadline, f"timestamp {timestamp} or offset {offset} is refused"
+        store(partition, timestamp, offset)
 
 
 class Values:

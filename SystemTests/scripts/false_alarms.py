@@ -15,7 +15,8 @@ from pathlib import Path
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from brokers import Cluster, wait_for
+from brokers import Cluster
+from waiting import wait_for
 
 TOPIC = "load"
 PARTITIONS = 100

@@ -19,8 +19,8 @@ _COORDINATOR_ERRORS = (
 Answer = TypeVar("Answer")
 
 
-def ask_coordinator(request: Callable[[], Answer]) -> Answer:
-    deadline = time.monotonic() + _PATIENCE_SECONDS
+def ask_coordinator(request: Callable[[], Answer], seconds: float = _PATIENCE_SECONDS) -> Answer:
+    deadline = time.monotonic() + seconds
     while True:
         try:
             return request()
@@ -30,8 +30,10 @@ def ask_coordinator(request: Callable[[], Answer]) -> Answer:
         time.sleep(0.05)
 
 
-def fetch_offsets(consumer: Consumer, places: list[TopicPartition]) -> list[TopicPartition]:
-    return list(ask_coordinator(lambda: consumer.committed(places, _PATIENCE_SECONDS)))
+def fetch_offsets(
+    consumer: Consumer, places: list[TopicPartition], seconds: float = _PATIENCE_SECONDS
+) -> list[TopicPartition]:
+    return list(ask_coordinator(lambda: consumer.committed(places, seconds), seconds))
 
 
 def commit_offsets(consumer: Consumer, places: list[TopicPartition]) -> None:

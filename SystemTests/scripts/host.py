@@ -13,10 +13,10 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from brokers import wait_for
 from issuer import Issuer, openssl
 from kill import PATIENCE_SECONDS, Broker, free_port
 from tokens import MODULE, configure, secured
+from waiting import wait_for
 
 KERNEL_TLS_CONFIGURATION = """openssl_conf = start
 [start]

@@ -24,8 +24,8 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import namespaces
-from brokers import wait_for
 from group_offsets import ask_coordinator
+from waiting import SHORT_PAUSE, wait_for
 
 TOPIC = "numbers"
 BROKERS, CONTROLLERS = 9092, 9093
@@ -181,7 +181,7 @@ def read_all(bootstrap):
                 ended.add(message.partition())
         return len(ended) == 3
 
-    wait_for("the ends of all partitions", read, PATIENCE_SECONDS)
+    wait_for("the ends of all partitions", read, PATIENCE_SECONDS, SHORT_PAUSE)
     consumer.close()
     return values
 
@@ -231,7 +231,7 @@ def run(fault, options, nodes, router):
             leaders = {leader for leader, _ in partitions(others[1]).values()}
             return len(leaders) == 2 and -1 not in leaders
 
-        wait_for("another leader", has_moved, PATIENCE_SECONDS)
+        wait_for("another leader", has_moved, PATIENCE_SECONDS, SHORT_PAUSE)
         print(f"  new leader after {time.monotonic() - began:.2f} s")
     if fault == "pause":
         writers.append(Writer("new producer", others[1].bootstrap, led, True))

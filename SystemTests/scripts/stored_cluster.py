@@ -16,7 +16,6 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 
 import confluent_kafka
 from confluent_kafka import TopicPartition
@@ -26,6 +25,7 @@ from group_offsets import ask_coordinator, commit_offsets
 from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
 from ports import taking_turns
 from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
+from waiting import wait_for
 
 TOPIC, PARTITIONS, GROUP = "orders", range(3), "billing"
 USER, PASSWORD = "alice", "example-password"
@@ -39,13 +39,6 @@ SETTINGS = [
     "log.retention.ms=-1",
     "offsets.retention.minutes=1000000",
 ]
-
-
-def wait_until(what, condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting until {what}"
-        time.sleep(0.2)
 
 
 def is_free(port):
@@ -80,7 +73,7 @@ class Nodes:
         # The metadata log has the voters' addresses, so a stored cluster needs its own ports.
         numbers = numbers or range(1, len(self.ports) + 1)
         own = [self.ports[number - 1] for number in numbers]
-        wait_until(f"the ports {own} are free", lambda: all(is_free(port) for port in own))
+        wait_for(f"the ports {own} are free", lambda: all(is_free(port) for port in own))
         voters = ",".join(f"{place + 1}@127.0.0.1:{port}" for place, port in enumerate(self.ports))
         for number, port in zip(numbers, own, strict=True):
             sasl_port = self.sasl_ports[number - 1]
@@ -95,7 +88,7 @@ class Nodes:
                 command += ["--set", setting]
             with open(f"{self.directory}.{number}.log", "ab") as log:
                 self.processes[number] = subprocess.Popen(command, stdout=log, stderr=log)
-        wait_until("the cluster is healthy", self.is_healthy)
+        wait_for("the cluster is healthy", self.is_healthy)
 
     def is_healthy(self):
         for number, process in self.processes.items():
@@ -261,7 +254,7 @@ def record(program, scratch, release):
 
 def wait_for_markers(nodes, number):
     """A commit returns before the partitions have its markers."""
-    wait_until(
+    wait_for(
         f"transaction {number} is visible",
         lambda: sum(row[3] == f"k{number}" for row in read_records(nodes.bootstrap)) == len(PARTITIONS),
     )
