@@ -21,7 +21,7 @@ FEATURE_RELEASES = [
     release for release in RELEASES if (RELEASED / release / stored_features.ARCHIVE).exists()
 ]
 ENDS = ["clean", "killed"]
-# tools/client-interface makes sure that this file lists what the module declares.
+# tools/test compares this file with the built module, through tools/client-interface.
 CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "1000000"}

@@ -1,6 +1,7 @@
-"""The checks that need no build of the product: formatter, linters, type checker and tidy rules."""
+"""Formatter, linters, type checker and tidy rules, and the check of the client's public interface."""
 
 import os
+import re
 import sys
 import time
 from collections.abc import Sequence
@@ -13,6 +14,8 @@ from report import Report, Result
 from suites import TIDY
 
 _LINTERS = Path(".build/python-lint/bin")
+# These scripts are older than shellcheck's place in the checks, and do not pass it. Add nothing here.
+_OLD_SHELL_SCRIPTS = {Path("tools", name) for name in ("python-environment", "test-packages", "test-upgrade")}
 
 
 def run_step(report: Report, name: str, command: Sequence[str | Path]) -> bool:
@@ -24,12 +27,14 @@ def run_step(report: Report, name: str, command: Sequence[str | Path]) -> bool:
 
 
 def run_checks(report: Report, time_limit: float | None) -> None:
-    """The quickest come first."""
+    """Runs the checks that need no build of the product. The quickest come first."""
     report.add([_result_of("ruff", [_LINTERS / "ruff", "check", "--quiet"])])
     report.add([_result_of("mypy", [_LINTERS / "mypy"])])
     discover = [sys.executable, "-B", "-m", "unittest", "discover", "--start-directory"]
     report.add([_result_of("test-runner", [*discover, "tools/testing"])])
     report.add([_result_of("benchmark-report", [*discover, "tools/benchmark_report", "-t", "tools"])])
+    if run_step(report, "install", ["tools/install", "--without-libraries", "shellcheck"]):
+        report.add([_result_of("shellcheck", ["shellcheck", "--format=gcc", *_shell_scripts()])])
     scripts = _new_javascript_files()
     if scripts and run_step(report, "install", ["tools/install", "--without-libraries", "eslint"]):
         # Only Debian's own build of Node.js finds Debian's modules by itself.
@@ -43,6 +48,11 @@ def run_checks(report: Report, time_limit: float | None) -> None:
     report.add([_result_of("swift-format", lint + sources)])
 
 
+def check_client_interface(report: Report, built: build.Build) -> None:
+    """Ties the recorded interface, which system tests compare with the releases, to the built module."""
+    report.add([_result_of("client-interface", ["tools/client-interface", built.folder])])
+
+
 def _result_of(name: str, command: Sequence[str | Path]) -> Result:
     log = processes.LOGS / f"{name}.txt"
     start = time.monotonic()
@@ -54,8 +64,19 @@ def _result_of(name: str, command: Sequence[str | Path]) -> Result:
 def _new_javascript_files() -> list[Path]:
     """The files that .eslintignore does not list. Without any, Node.js need not be installed."""
     old = {Path(line) for line in Path(".eslintignore").read_text(encoding="utf-8").splitlines()}
+    return [file for file in _project_files() if file.suffix in (".js", ".mjs") and file not in old]
+
+
+def _shell_scripts() -> list[Path]:
+    def is_script(file: Path) -> bool:
+        return file.suffix == ".sh" or (not file.suffix and bool(re.match(rb"#!.*sh\b", file.read_bytes())))
+
+    return [file for file in _project_files() if is_script(file) and file not in _OLD_SHELL_SCRIPTS]
+
+
+def _project_files() -> list[Path]:
     found: list[Path] = []
     for folder, folders, names in os.walk("."):
-        folders[:] = [name for name in folders if not name.startswith(".")]
-        found += [Path(folder, name) for name in names if name.endswith((".js", ".mjs"))]
-    return sorted(set(found) - old)
+        folders[:] = [name for name in folders if name in (".ci", ".github") or not name.startswith(".")]
+        found += [Path(folder, name) for name in names]
+    return sorted(found)

@@ -104,6 +104,7 @@ class Run:
             self._require(["tools/install"])
         _side_by_side(check_and_install, lambda: make("build programs", with_tests=False))
         _side_by_side(test_system, lambda: make("build Swift tests", with_tests=True))
+        checks.check_client_interface(self.report, build.RELEASE)
         tests = swift_tests.list_tests(build.RELEASE.bundle)
         self._expect_matches([rf"^{suite.name}\." for suite in suites], tests)
         self._run_bundle(build.RELEASE, suites, tests)
