@@ -1,4 +1,4 @@
-"""The option --dmq, fixtures, the order of tests, and logs in the reports of failures."""
+"""Options, fixtures, the order of tests, and logs in the reports of failures."""
 
 import fcntl
 import json
@@ -16,6 +16,7 @@ from stored_features import SOURCE_PORT
 
 def pytest_addoption(parser):
     parser.addoption("--dmq", type=Path, default=ROOT / ".build/release/dmq", help="the program to test")
+    parser.addoption("--forbid-skips", action="store_true", help="count a skipped test as failed")
 
 
 def pytest_configure(config):
@@ -86,6 +87,8 @@ def mock_store(monkeypatch, tmp_path):
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
     report = yield
+    if report.skipped and item.config.option.forbid_skips:
+        report.outcome, report.longrepr = "failed", str(report.longrepr)
     if report.failed and report.when == "call" and "system" in item.funcargs:
         report.sections += item.funcargs["system"].logs().items()
     return report

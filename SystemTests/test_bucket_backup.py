@@ -187,7 +187,6 @@ def test_uploads_have_a_checksum_that_the_server_verifies(system, mock_store):
         assert base64.b64decode(request.headers["content-md5"]) == hashlib.md5(request.body).digest()
 
 
-@pytest.mark.release
 def test_a_large_partition_is_stored_in_pieces(system, mock_store):
     source, keys = Site(system), "abcdefghij" * 40
     source.dmq("topic", "create", "events")

@@ -42,7 +42,6 @@ def test_transactions_copy_every_input_once_while_workers_and_the_broker_are_kil
     endure("transactions.py", "--seconds", 12)
 
 
-@pytest.mark.release
 @pytest.mark.seconds(20)
 def test_transactions_copy_every_input_once_while_any_of_three_brokers_is_killed(endure):
     endure("transactions.py", "--seconds", 12, "--brokers", 3, "--libraries", "confluent,version2")
@@ -52,7 +51,7 @@ def test_a_committed_transaction_is_complete_after_one_that_was_aborted_without_
     endure("aborts.py")
 
 
-@pytest.mark.parametrize("voters", [3, pytest.param(5, marks=pytest.mark.release)])
+@pytest.mark.parametrize("voters", [3, 5])
 @pytest.mark.seconds(10)
 def test_a_killed_or_paused_controller_is_replaced_and_acknowledged_topics_are_kept(endure, voters):
     endure("cluster.py", "--rounds", 4, "--voters", voters)

@@ -154,7 +154,6 @@ def test_acknowledgements_and_delivery_counts_survive_a_crash(system, new_queue)
     expect_nothing_ready(queue, member)
 
 
-@pytest.mark.release
 @pytest.mark.seconds(40)
 def test_no_record_is_lost_or_follows_its_acceptance_while_each_node_fails(system, new_queue):
     nodes = Cluster(system, defaults=QUICK)
@@ -183,7 +182,8 @@ def test_no_record_is_lost_or_follows_its_acceptance_while_each_node_fails(syste
         wait_for("all replicas", is_in_sync)
         nodes.stop(number, kills=True)
         wait_for("the other records", lambda count=300 * number: has_seen(count), pause=SHORT_PAUSE)
-        nodes.start(number)
+        nodes.start(number, waits=False)
+        wait_for("the node", lambda number=number: nodes.http(number, "/health/serving")[0] == 200)
     assert len(confirmed) > len(seen) / 2
 
 

@@ -356,7 +356,6 @@ def test_a_search_by_time_ends_while_the_store_hangs(system, mock_store):
     assert answer.exception().args[0].name() == "REQUEST_TIMED_OUT"
 
 
-@pytest.mark.release
 def test_consumers_and_queues_pass_the_gaps_of_a_topic_that_was_compacted(system):
     cluster = TieredCluster(system, settings={"log.cleaner.backoff.ms": 100})
     settings = ["cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0"]
@@ -375,7 +374,6 @@ def test_consumers_and_queues_pass_the_gaps_of_a_topic_that_was_compacted(system
     assert sorted(map(int, shared.split())) == [one[1] for one in kept]
 
 
-@pytest.mark.release
 def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_store):
     cluster = TieredCluster(system)
     cluster.create()
@@ -392,7 +390,6 @@ def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_s
     assert len(cluster.read(0)) == 20
 
 
-@pytest.mark.release
 def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(system):
     old = TieredCluster(system, 3)
     old.create("-r", 3)

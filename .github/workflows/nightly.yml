@@ -16,16 +16,28 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Steps of tools/check. The seeds depend on the date.
-        step: [debug, seeds, fuzzers, sanitizers]
+        # All steps of tools/check except `tests`, which test.yml runs. The seeds depend on the date.
+        step: [debug, client, examples, system, containers, seeds, fuzzers, sanitizers, endurance, benchmarks,
+               packages, workflows]
     container:
       image: swift:6.3-bookworm
-      # Docker's default profile blocks io_uring, and the thread sanitizer's change of address randomization.
-      options: --init --security-opt seccomp=unconfined --ulimit memlock=-1
+      # Docker's defaults block io_uring, mounts, namespaces, and the thread sanitizer's change of address
+      # randomization.
+      options: --init --privileged --ulimit memlock=-1 --shm-size 1g
     env:
       DMQ_FUZZ_SECONDS: 120
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The rolling upgrade builds the last release.
+          fetch-depth: 0
+      # The checkout belongs to the runner's user, but the container runs as root.
+      - run: git config --global --add safe.directory '*'
+      - if: contains(fromJSON('["system", "containers", "workflows"]'), matrix.step)
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: tools/check ${{ matrix.step }}
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -18,8 +18,9 @@ jobs:
     timeout-minutes: 90
     container:
       image: swift:6.3-bookworm
-      # Docker's default profile blocks io_uring. Tests kill brokers, whose children need a process to reap them.
-      options: --init --security-opt seccomp=unconfined --ulimit memlock=-1 --shm-size 1g
+      # Docker's defaults block io_uring, and the mounts and namespaces of tests with full disks and cut links.
+      # Tests kill brokers, whose children need a process to reap them.
+      options: --init --privileged --ulimit memlock=-1 --shm-size 1g
     steps:
       - uses: actions/checkout@v4
       - run: tools/test
