@@ -71,13 +71,19 @@ func titleFaults(_ files: [ProjectFile]) -> [Fault] {
     }
 }
 
-/// Links to files that do not exist, and paths in code font under the project's folders that do not either.
-func linkFaults(_ files: [ProjectFile]) -> [Fault] {
+/// The paths of the files, and of all folders above them.
+private func pathsAndFolders(of files: [ProjectFile]) -> Set<String> {
     var known = Set(files.map(\.path))
     for path in known {
         var parts = path.split(separator: "/")
         while parts.popLast() != nil { known.insert(parts.joined(separator: "/")) }
     }
+    return known
+}
+
+/// Links to files that do not exist, and paths in code font under the project's folders that do not either.
+func linkFaults(_ files: [ProjectFile]) -> [Fault] {
+    let known = pathsAndFolders(of: files)
     let link = /\]\((?!https?:|#)([^)#\s]+)(?:#[^)]*)?\)/
     let quotedPath = /`((?:Sources|Tests|SystemTests|Benchmarks|tools|docs)\/[\w.\/-]+)`/
     return files.filter { $0.path.hasSuffix(".md") }.flatMap { file in
@@ -94,23 +100,53 @@ func linkFaults(_ files: [ProjectFile]) -> [Fault] {
     }
 }
 
-/// Pages under docs that the reading order does not lead to.
-func unreachedFaults(_ files: [ProjectFile]) -> [Fault] {
-    let order = "docs/reading-order.md"
-    let pages = Dictionary(files.map { ($0.path, $0) }, uniquingKeysWith: { first, _ in first })
-    var reached: Set = [order]
-    var open = [order]
-    while let page = open.popLast().flatMap({ pages[$0] }) {
-        for match in (page.text ?? "").matches(of: /\]\((?!https?:)([^)#\s]+\.md)/) {
-            let path = resolved(String(match.1), from: page.path)
-            if reached.insert(path).inserted { open.append(path) }
+/// A page's headings as `path#anchor`, with the anchors that GitHub gives them.
+private func sections(of page: ProjectFile) -> [String] {
+    proseLines(of: page).filter { $0.text.hasPrefix("#") }.map { _, heading in
+        let title = heading.drop { $0 == "#" }.dropFirst().lowercased()
+        let anchor = title.filter { $0.isLetter || $0.isNumber || "-_ ".contains($0) }
+        return page.path + "#" + anchor.replacing(" ", with: "-")
+    }
+}
+
+/// Missing paths under docs that any file names, as messages, alerts and help do, and missing anchors. The
+/// tidy tests are left out because they make pages up, and recorded releases because they never change.
+func referenceFaults(_ files: [ProjectFile]) -> [Fault] {
+    let pages = files.filter { $0.path.hasSuffix(".md") }
+    // Comments name a decision by its number alone.
+    let decisions = pages.compactMap { $0.path.prefixMatch(of: /docs\/decisions\/\d+/).map { String($0.0) } }
+    let known = pathsAndFolders(of: files).union(pages.flatMap(sections)).union(decisions)
+    // The first alternative passes over the addresses of other sites.
+    let path = /https?:\S+|(docs\/[\w.\/-]*\w(?:#[\w-]+)?)/
+    let link = /\]\((?!https?:)([^)#\s]*)(#[^)\s]+)\)/
+    let exempt = ["Tests/TidyTests/", "SystemTests/Released/"]
+    return files.filter { !exempt.contains(where: $0.path.hasPrefix) }.flatMap { file -> [Fault] in
+        let isPage = file.path.hasSuffix(".md")
+        guard isPage || file.text?.holds("docs/") == true else { return [] }
+        return file.lines.enumerated().flatMap { number, line -> [Fault] in
+            var targets: Set<String> = []
+            if line.holds("docs/") {
+                targets.formUnion(line.matches(of: path).compactMap { $0.1.map(String.init) })
+            }
+            for match in isPage && line.holds("](") ? line.matches(of: link) : [] {
+                let page = match.1.isEmpty ? file.path : resolved(String(match.1), from: file.path)
+                targets.insert(page + match.2)
+            }
+            return targets.filter { !known.contains($0) }.sorted().map {
+                Fault(path: file.path, line: number + 1, message: "there is no \($0)")
+            }
         }
     }
-    return files.filter {
-        $0.path.hasPrefix("docs/") && $0.path.hasSuffix(".md") && !reached.contains($0.path)
-    }.map {
-        Fault(path: $0.path, line: 0, message: "no page on the way from \(order) links to it")
-    }
+}
+
+/// Pages under docs that the index does not link to. A link to a folder lists the pages in it.
+func unreachedFaults(_ files: [ProjectFile]) -> [Fault] {
+    let index = "docs/README.md"
+    let links = (files.first { $0.path == index }?.text ?? "").matches(of: /\]\((?!https?:)([^)#\s]+)/)
+    let listed = Set(links.map { resolved(String($0.1), from: index) } + [index])
+    return files.filter { $0.path.hasPrefix("docs/") && $0.path.hasSuffix(".md") }
+        .filter { listed.isDisjoint(with: [$0.path, resolved(".", from: $0.path)]) }
+        .map { Fault(path: $0.path, line: 0, message: "\(index) does not link to it") }
 }
 
 /// Types and alerts that pages name in code font and that no source knows.
@@ -179,9 +215,23 @@ func proseLines(of file: ProjectFile) -> [(line: Int, text: Substring)] {
     @Test("links and paths in the documentation lead somewhere")
     func links() { expectNone(linkFaults(Repository.files)) }
 
-    @Test("the reading order leads to every page of the documentation")
+    @Test("pages and sections that any file names exist")
+    func references() { expectNone(referenceFaults(Repository.files)) }
+
+    @Test("a missing page or section is found in messages, alerts and links")
+    func findsBadReferences() {
+        let files = [
+            ProjectFile(path: "docs/x/a.md", text: "# A\n## `b_c`: D?\n[a](#b_c-d) [b](#e) [c](a.md#f)"),
+            ProjectFile(path: "A.swift", text: "// See docs/x/a.md.\nlet hint = \"docs/a.md\""),
+            ProjectFile(path: "a.yml", text: "docs/x/ docs/x/a.md#a https://x.y/docs/z\n../docs/x/a.md#g"),
+        ]
+        let missing = ["docs/x/a.md#e", "docs/x/a.md#f", "docs/a.md", "docs/x/a.md#g"]
+        #expect(referenceFaults(files).map(\.message) == missing.map { "there is no \($0)" })
+    }
+
+    @Test("the index leads to every page of the documentation")
     func reach() {
-        #expect(Repository.files.contains { $0.path == "docs/reading-order.md" })
+        #expect(Repository.files.contains { $0.path == "docs/README.md" })
         expectNone(unreachedFaults(Repository.files))
     }
 
@@ -195,7 +245,7 @@ func proseLines(of file: ProjectFile) -> [(line: Int, text: Substring)] {
             + Repository.text("Sources/Storage/LogStorage/LogStore.swift")
             + Repository.text("Sources/Storage/LogStorage/Cleaning/CleanerConfiguration.swift")
         #expect(declaredSettings(in: code).count > 10)
-        let page = documentedSettings(in: Repository.text("docs/configuration.md"))
+        let page = documentedSettings(in: Repository.text("docs/reference/configuration.md"))
         #expect(declaredSettings(in: code).subtracting(page) == [])
         #expect(documentedSettings(in: "| `a.b` | x |\n| text `c.d` |") == ["a.b"])
         #expect(declaredSettings(in: "    /// `a.b`: is.\n    /// See `c.d`.\n    /// `e` no") == ["a.b"])
@@ -248,7 +298,7 @@ func proseLines(of file: ProjectFile) -> [(line: Int, text: Substring)] {
     @Test("missing and second titles, dead links and unreached pages are found")
     func findsBadPages() {
         let files = [
-            ProjectFile(path: "docs/reading-order.md", text: "# Order\n[a](a.md)\n[out](https://x.y/z.md)"),
+            ProjectFile(path: "docs/README.md", text: "# I\n[a](a.md) [b](more/)\n[out](https://x.y/z.md)"),
             ProjectFile(
                 path: "docs/a.md",
                 text: "# A\n[b](more/b.md#part) `docs/none.md` `tools/`\n```\n# not a title\n```"),
