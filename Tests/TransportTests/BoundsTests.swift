@@ -99,8 +99,8 @@ struct BoundsTests {
         }
         let connection = try #require(server.lane.connections.all.first)
         #expect(handled < 200)
-        #expect(connection.outMemoryByteCount >= 300_000)
-        #expect(connection.outMemoryByteCount < 300_000 + 2 * 50_004)
+        #expect(connection.outQueue.memoryByteCount >= 300_000)
+        #expect(connection.outQueue.memoryByteCount < 300_000 + 2 * 50_004)
         let frames = try client.frames(200, server)
         #expect(frames.count == 200)
         #expect(frames.allSatisfy { $0 == body })
@@ -188,13 +188,13 @@ struct BoundsTests {
         }
         let silent = try (0..<2).map { _ in try server.connect() }
         for client in silent { try client.send(TestClient.frame([1]), server) }
-        try server.turn { server.lane.connections.all.filter(\.isBlocked).count == 2 }
+        try server.turn { server.lane.connections.all.filter(\.timeOuts.isBlocked).count == 2 }
         // There is enough for two.
         server.advance(milliseconds: 5_000)
         #expect(reasons.isEmpty)
         let third = try server.connect()
         try third.send(TestClient.frame([1]), server)
-        try server.turn { server.lane.connections.all.filter(\.isBlocked).count == 3 }
+        try server.turn { server.lane.connections.all.filter(\.timeOuts.isBlocked).count == 3 }
         #expect(try isServed())
         server.advance(milliseconds: 1_100)
         try server.turn { !reasons.isEmpty }

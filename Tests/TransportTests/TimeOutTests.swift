@@ -111,7 +111,7 @@ struct TimeOutTests {
         let server = try HandTurnedServer(backend, handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]), server)
-        try server.turn { server.lane.connections.all.first?.isBlocked == true }
+        try server.turn { server.lane.connections.all.first?.timeOuts.isBlocked == true }
         for _ in 0..<3 {
             // Taking a part of it is a sign of life.
             server.advance(milliseconds: 599_000)

@@ -58,20 +58,12 @@ public final class Connection: @unchecked Sendable {
     var tableIndex = -1
 
     // The state for receiving, which Connection+Receiving.swift uses.
-    var decoder: FrameDecoder
-    /// The buffer of a partly received frame. Its first `partialByteCount` bytes have arrived.
-    var partial: BufferSlice?
-    var partialByteCount = 0
-    /// Bytes that were received but not yet decoded into frames.
-    var unread: BufferSlice?
+    var frames: FrameReader
     var isReceiving = false
     /// Whether the event loop has already been asked to resume reading from this connection.
     var isResumeNoted = false
     var isStarving = false
-    var pauseDeadline: UInt64 = 0
-    var pauseTimer: TimerID?
-    /// The size of the last frame, used to predict the size of the next.
-    var lastFrameByteCount = 0
+    var pause: (timer: TimerID, deadline: UInt64)?
     var isDraining = false
     var http = HTTPHead()
     /// Forwards decrypted traffic to the node's HTTP server; nil unless the peer speaks HTTP over TLS.
@@ -79,28 +71,11 @@ public final class Connection: @unchecked Sendable {
 
     // The state for sending, which Connection+Sending.swift uses.
     var responses = ResponseQueue()
-    var outQueue = Backlog<OutboundPiece>()
-    /// How many bytes of the first piece of `outQueue` were already sent.
-    var outSkip = 0
-    var outMemoryByteCount = 0
-    /// Total bytes ever queued for sending. `sentByteCount` of them were written to the socket.
-    var queuedByteCount = 0
-    var sentByteCount = 0
-    /// The responses that are not completely sent yet, kept to measure how long sending takes. The list stays
-    /// short, because the connection stops reading requests when too many bytes are unsent.
-    var unsentResponses = Backlog<UnsentResponse>()
+    var outQueue = OutQueue()
     var isDirty = false
-    /// Whether the socket's send buffer is full. Sending resumes when the socket becomes writable.
-    var isBlocked = false
-    var closesWhenSent: CloseReason?
+    var closesWhenSent = false
 
-    // The following times drive the time-outs. All are in nanoseconds of the monotonic clock.
-    private(set) var lastActivity: UInt64
-    /// When the connection began to wait for a connect, a TLS handshake or the rest of a frame; nil if it
-    /// waits for none of these.
-    var frameBegan: UInt64?
-    /// Since when the socket has accepted no bytes; nil while sending is not blocked.
-    var blockedSince: UInt64?
+    var timeOuts: ConnectionTimeOuts
 
     /// Creates a connection on `lane`. Call `begin` to start it.
     /// - Parameter security: the TLS configuration; nil for plain text.
@@ -117,9 +92,8 @@ public final class Connection: @unchecked Sendable {
         settings = owner.settings
         readsOnlyWhatCanBeAnswered = owner.readsOnlyWhatCanBeAnswered
         phase = isConnecting ? .connecting : .opening
-        decoder = FrameDecoder(maximumByteCount: owner.settings.maximumFrameByteCount)
-        lastActivity = lane.now
-        if isConnecting { frameBegan = lane.now }
+        frames = FrameReader(FrameDecoder(maximumByteCount: owner.settings.maximumFrameByteCount))
+        timeOuts = ConnectionTimeOuts(now: lane.now, isConnecting: isConnecting)
     }
 
     /// Continues a connection that has moved here from another lane. Call `resume(with:)` to start it.
@@ -127,7 +101,7 @@ public final class Connection: @unchecked Sendable {
         self.init(moved.socket, on: lane, owner, isConnecting: false, security: moved.security)
         phase = .open
         session = moved.session
-        decoder = moved.decoder
+        frames = FrameReader(moved.decoder)
         context = moved.context
     }
 
@@ -179,10 +153,14 @@ public final class Connection: @unchecked Sendable {
 
     /// Ends this object like `close`, but leaves the socket and the TLS session open for another lane, and
     /// does not tell the owner.
+    /// - Returns: nil unless the request that is being handled is all that the connection has in progress.
     func detach() -> MovedConnection? {
-        guard let socket else { return nil }
+        guard phase == .open, responses.count == 1, outQueue.isEmpty, frames.isEmpty, !isReceiving,
+            pause == nil, !isDraining, let socket
+        else { return nil }
         let moved = MovedConnection(
-            socket: socket, security: security, session: session, decoder: decoder, context: context.take())
+            socket: socket, security: security, session: session, decoder: frames.decoder,
+            context: context.take())
         session = nil
         owner = nil
         close(.requested("moved to another lane"))
@@ -196,18 +174,15 @@ public final class Connection: @unchecked Sendable {
         let wasOpen = phase == .open
         phase = .closed
         if let channel { lane.backend.remove(channel) }
-        if let pauseTimer { lane.cancel(pauseTimer) }
+        if let pause { lane.cancel(pause.timer) }
         session?.finishSending()
         relay?.end()
         relay = nil
         channel = nil
         session = nil
         socket = nil
-        unread = nil
-        partial = nil
-        outQueue = Backlog()
-        outMemoryByteCount = 0
-        unsentResponses = Backlog()
+        frames.releaseBuffers()
+        outQueue = OutQueue()
         let holders = responses.removeAll()
         lane.remove(self)
         let owner = self.owner
@@ -230,56 +205,45 @@ public final class Connection: @unchecked Sendable {
     }
 
     func closeIfDrained() {
-        if isDraining && responses.count == 0 && outQueue.isEmpty { close(.shutdown) }
+        if isDraining && isIdle { close(.shutdown) }
     }
 
     // MARK: Time
 
-    func noteActivity() { lastActivity = lane.now }
+    func noteActivity() { timeOuts.noteActivity(now: lane.now) }
 
     /// The earliest time at which one of the connection's time-outs expires, given its current state.
     var deadline: UInt64 {
-        var deadline = UInt64.max
-        if let frameBegan { deadline = frameBegan.adding(milliseconds: frameMilliseconds) }
-        if let blockedSince {
-            deadline = min(deadline, blockedSince.adding(milliseconds: settings.stallMilliseconds))
-        }
-        if responses.count == 0 && outQueue.isEmpty {
-            deadline = min(deadline, lastActivity.adding(milliseconds: settings.idleMilliseconds))
-        }
-        return min(deadline, hoardDeadline)
+        let idle = isIdle ? timeOuts.idleDeadline(milliseconds: settings.idleMilliseconds) : .max
+        return min(min(frameDeadline, timeOuts.stallDeadline(settings)), min(idle, hoardDeadline))
     }
+
+    private var isIdle: Bool { responses.count == 0 && outQueue.isEmpty }
+    private var frameDeadline: UInt64 { timeOuts.frameDeadline(byteCount: frames.awaitedByteCount, settings) }
 
     /// Whether this connection has reached its memory limit, counting unsent responses and long-running
     /// requests such as waiting fetches.
-    var holdsMuch: Bool { outMemoryByteCount + responses.memoryByteCount >= settings.pendingOutByteCount }
+    var holdsMuch: Bool {
+        outQueue.memoryByteCount + responses.memoryByteCount >= settings.pendingOutByteCount
+    }
 
     /// The time at which this connection is closed to free memory: one second after its last activity. This
     /// applies only while the node is short of memory for responses and this connection is at its own memory
     /// limit. Otherwise the value is `.max`.
     private var hoardDeadline: UInt64 {
         guard holdsMuch, lane.arena.isShort else { return .max }
-        return lastActivity.adding(milliseconds: Self.hoardMilliseconds)
+        return timeOuts.idleDeadline(milliseconds: Self.hoardMilliseconds)
     }
 
     static let hoardMilliseconds: Int64 = 1_000
-
-    private var frameMilliseconds: Int64 {
-        let byteCount = Int64(partial?.byteCount ?? 0)
-        return settings.frameMilliseconds + byteCount * 1000 / Int64(max(settings.leastBytesPerSecond, 1))
-    }
 
     /// Closes the connection after `deadline` has passed, with the expired time-out as the reason.
     func timeOut() {
         if phase == .connecting { return close(.connectTimedOut) }
         if phase == .http { return close(.http) }
         if phase == .securing { return refuseHandshake(TLSFailure.tooSlow) }
-        if let frameBegan, frameBegan.adding(milliseconds: frameMilliseconds) <= lane.now {
-            return refuse(.frameTooSlow, .frameTooSlow)
-        }
-        if let blockedSince, blockedSince.adding(milliseconds: settings.stallMilliseconds) <= lane.now {
-            return refuse(.stalled, .stalled)
-        }
+        if frameDeadline <= lane.now { return refuse(.frameTooSlow, .frameTooSlow) }
+        if timeOuts.stallDeadline(settings) <= lane.now { return refuse(.stalled, .stalled) }
         if hoardDeadline <= lane.now { return refuse(.memoryShort, .memoryShort) }
         lane.counters.countRefusal(.idle)
         close(.idle)
@@ -322,14 +286,4 @@ public final class Connection: @unchecked Sendable {
         isReceiving = true
         lane.backend.receive(channel, into: own, sharedLimit: sharedLimit)
     }
-
-    /// Passes a received frame to the listener or `RPCChannel` that owns this connection.
-    func dispatch(_ frame: BufferSlice) {
-        lane.counters.requests.add(1)
-        owner?.frameArrived(frame, self)
-    }
-
-    func tellOpened() { owner?.connectionOpened(self) }
-
-    var isAdoptedByHTTP: Bool { owner?.adoptHTTP(self) ?? false }
 }

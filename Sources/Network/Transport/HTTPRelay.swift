@@ -78,7 +78,7 @@ final class HTTPRelay: ChannelHandler {
 
     private func read() {
         guard let channel, let connection, !isReading,
-            connection.outMemoryByteCount < Self.waitingByteCount
+            connection.outQueue.memoryByteCount < Self.waitingByteCount
         else { return }
         isReading = true
         lane.backend.receive(channel, into: nil, sharedLimit: Self.readByteCount)

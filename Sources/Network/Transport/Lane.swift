@@ -85,7 +85,7 @@ public final class Lane: @unchecked Sendable {
     var scratch = ContiguousArray<BufferSlice>()
     /// A scratch buffer that collects small pieces of output, so that they are encrypted as one TLS record.
     /// All connections of the lane share it, so each send overwrites it.
-    lazy var encryptionRoom = IOBuffer(byteCount: Connection.encryptedByteCount)
+    lazy var encryptionRoom = IOBuffer(byteCount: OutQueue.encryptedByteCount)
     let refusals: BoundedLog
     /// The most recent log lines about refused connections, oldest first.
     public var recentRefusals: [BoundedLog.Line] { refusals.recentLines }

@@ -24,7 +24,7 @@ extension ResponseTicket {
     ///   it has other requests or responses under way, or is paused or shutting down.
     public func moveConnection(to target: Lane, redelivering frame: BufferSlice) -> Bool {
         invariant(lane.isCurrent, "a connection is moved on another thread than its lane's")
-        guard target !== lane, connection.isMovable, let source = connection.owner as? ListenerSide,
+        guard target !== lane, let source = connection.owner as? ListenerSide,
             let side = source.sibling(on: target), let moved = connection.detach()
         else { return false }
         lane.connectionLoadChanged(by: -1)
@@ -33,13 +33,5 @@ extension ResponseTicket {
             side.forget(moved.socket.socketAddress.host, isInTotal: !moved.socket.isPaired)
         }
         return true
-    }
-}
-
-extension Connection {
-    /// Whether the request that is being handled is all that the connection has in progress.
-    fileprivate var isMovable: Bool {
-        phase == .open && responses.count == 1 && outQueue.isEmpty && unread == nil && partial == nil
-            && !decoder.isWithinFrame && !isReceiving && pauseTimer == nil && !isDraining
     }
 }

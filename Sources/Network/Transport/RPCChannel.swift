@@ -64,7 +64,7 @@ public final class RPCChannel: ConnectionOwner {
     public var peer: SocketAddress? { connection?.peer }
 
     /// The unsent bytes in memory. `send` has no limit, so callers that send continuously must check this.
-    public var pendingByteCount: Int { connection?.outMemoryByteCount ?? 0 }
+    public var pendingByteCount: Int { connection?.outQueue.memoryByteCount ?? 0 }
 
     /// Queues a frame, which is sent at the end of the lane's turn or once the connection is established.
     /// - Returns: false if the channel is closed.
