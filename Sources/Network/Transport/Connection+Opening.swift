@@ -3,14 +3,6 @@ internal import SystemIO
 
 /// The steps before a connection carries frames: the TLS handshake, and the detection of its protocol.
 extension Connection {
-    /// Starts the TLS handshake. The whole handshake must finish within the frame time-out.
-    func beginHandshake(_ security: ConnectionSecurity) {
-        phase = .securing
-        timeOuts.endFrame()
-        noteFrameBegun()
-        if makeSession(security) != nil { continueHandshake() }
-    }
-
     /// Asks for the next step of the TLS handshake, once the socket is ready.
     func continueHandshake() {
         if session?.isServer == true { lane.handshakes.append(self) } else { runHandshakeStep() }
@@ -50,17 +42,11 @@ extension Connection {
 
     /// Logs a warning and closes the connection of a plain-text client on a TLS listener.
     func refusePlainText(isHTTP: Bool) {
-        lane.counters.countRefusal(.tlsFailed)
-        lane.refusals.write(
-            .warn, "TLS is required here", now: lane.now,
-            [
-                LogField("peer", peer),
-                LogField(
-                    "hint",
-                    isHTTP
-                        ? "use https:// for this listener"
-                        : "let the client use security.protocol=SSL or SASL_SSL at this listener"),
-            ])
+        let hint =
+            isHTTP
+            ? "use https:// for this listener"
+            : "let the client use security.protocol=SSL or SASL_SSL at this listener"
+        noteRefusal(.tlsFailed, "TLS is required here", [LogField("hint", hint)])
         if isHTTP { refuseHTTP() } else { close(.tlsRequired) }
     }
 
@@ -114,13 +100,8 @@ extension Connection {
     }
 
     private func refuseTLS() {
-        lane.counters.countRefusal(.tlsNotConfigured)
-        lane.refusals.write(
-            .warn, "TLS is not configured here", now: lane.now,
-            [
-                LogField("peer", peer),
-                LogField("hint", "let the client use security.protocol=PLAINTEXT at this listener"),
-            ])
+        let hint = "let the client use security.protocol=PLAINTEXT at this listener"
+        noteRefusal(.tlsNotConfigured, "TLS is not configured here", [LogField("hint", hint)])
         close(.tlsNotConfigured)
     }
 

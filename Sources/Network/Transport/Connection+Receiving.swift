@@ -86,21 +86,18 @@ extension Connection {
 
     private func refuseLength(_ length: Int32) {
         let isNegative = length < 0
-        lane.counters.countRefusal(isNegative ? .badLength : .frameTooLarge)
+        let maximum = frames.decoder.maximumByteCount
         let hint =
             if isNegative {
                 "the peer does not use the Kafka protocol"
-            } else if frames.decoder.maximumByteCount < settings.maximumFrameByteCount {
+            } else if maximum < settings.maximumFrameByteCount {
                 "the client has not authenticated; check its security.protocol"
             } else {
                 "raise socket.request.max.bytes, or let the client send smaller batches"
             }
-        lane.refusals.write(
-            .warn, "request refused because of its size", now: lane.now,
-            [
-                LogField("peer", peer), LogField("bytes", length),
-                LogField("maximum", frames.decoder.maximumByteCount), LogField("hint", hint),
-            ])
+        noteRefusal(
+            isNegative ? .badLength : .frameTooLarge, "request refused because of its size",
+            [LogField("bytes", length), LogField("maximum", maximum), LogField("hint", hint)])
         close(.badLength(length))
     }
 

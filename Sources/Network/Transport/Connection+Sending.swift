@@ -187,7 +187,8 @@ extension Connection {
     /// with sendfile.
     ///
     /// A small file region is read into memory and sent together with its neighbours: a separate system call
-    /// and packet would cost both sides more than the copy.
+    /// and packet would cost both sides more than the copy. The read happens outside of a mutation of
+    /// `outQueue`, because a simulated disk inspects the queue during reads.
     private func bytesToSend(_ number: Int) -> BufferSlice? {
         switch outQueue[number] {
         case .bytes(let slice): return slice

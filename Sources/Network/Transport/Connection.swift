@@ -196,10 +196,7 @@ public final class Connection: @unchecked Sendable {
 
     /// Closes gracefully: reads no more requests, and closes once the responses to those in flight are sent.
     public func drain() {
-        if phase != .open {
-            close(.shutdown)
-            return
-        }
+        if phase != .open { return close(.shutdown) }
         isDraining = true
         closeIfDrained()
     }
@@ -251,11 +248,15 @@ public final class Connection: @unchecked Sendable {
 
     /// Closes the connection because of a fault, usually the peer's. Counts it and logs a warning.
     func refuse(_ refusal: RefusalReason, _ reason: CloseReason) {
-        lane.counters.countRefusal(refusal)
-        lane.refusals.write(
-            .warn, "connection aborted", now: lane.now,
-            [LogField("peer", peer), LogField("reason", reason)])
+        noteRefusal(refusal, "connection aborted", [LogField("reason", reason)])
         close(reason)
+    }
+
+    func noteRefusal(
+        _ refusal: RefusalReason, _ message: StaticString, _ fields: @autoclosure () -> [LogField]
+    ) {
+        lane.counters.countRefusal(refusal)
+        lane.refusals.write(.warn, message, now: lane.now, [LogField("peer", peer)] + fields())
     }
 
     // MARK: Calls to the network back end
@@ -268,12 +269,14 @@ public final class Connection: @unchecked Sendable {
         if let channel { lane.backend.awaitWritable(channel) }
     }
 
-    /// Creates and stores the TLS session. Returns nil if the socket is closed.
-    func makeSession(_ security: ConnectionSecurity) -> TLSSession? {
-        guard let socket else { return nil }
-        let made = TLSSession(security.context, on: socket, hostName: security.hostName)
-        session = made
-        return made
+    /// Starts the TLS handshake. The whole handshake must finish within the frame time-out.
+    func beginHandshake(_ security: ConnectionSecurity) {
+        phase = .securing
+        timeOuts.endFrame()
+        noteFrameBegun()
+        guard let socket else { return }
+        session = TLSSession(security.context, on: socket, hostName: security.hostName)
+        continueHandshake()
     }
 
     /// Makes the network back end decrypt all further input. Called when the TLS handshake is done.

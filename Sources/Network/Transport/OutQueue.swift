@@ -51,10 +51,7 @@ struct OutQueue: ~Copyable {
 
     mutating func append(_ piece: OutboundPiece) {
         queuedByteCount += piece.byteCount
-        guard case .bytes(let slice) = piece else {
-            pieces.append(piece)
-            return
-        }
+        guard case .bytes(let slice) = piece else { return pieces.append(piece) }
         memoryByteCount += slice.byteCount
         // Merge slices that are adjacent in the same buffer into one piece.
         if case .bytes(let last) = pieces.last, last.buffer === slice.buffer,
