@@ -63,7 +63,7 @@ extension LogSimulation {
     }
 
     private func noteRetention() throws {
-        let start = max(log.logStartOffset, log.notedLogStartOffset).rawValue
+        let start = max(log.logStartOffset, log.checkpointed.notedLogStartOffset).rawValue
         guard start > model.startOffset, possibleBeginning == nil else { return }
         try check(
             start <= model.highWatermark,
@@ -235,7 +235,7 @@ extension LogSimulation {
         guard generator.chance(1, in: 2) else { return }
         note("delete")
         existence = .undecided
-        possibleStart = max(possibleStart ?? 0, log.notedLogStartOffset.rawValue)
+        possibleStart = max(possibleStart ?? 0, log.checkpointed.notedLogStartOffset.rawValue)
         manager.delete(Self.partition, id: (generator.next(), generator.next()))
         log = nil
         round = nil

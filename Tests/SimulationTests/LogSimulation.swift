@@ -132,7 +132,7 @@ final class LogSimulation {
     /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
     private func leaveProcess() throws {
         // Retention writes the next log start offset down before the log shows it.
-        if let log { possibleStart = max(possibleStart ?? 0, log.notedLogStartOffset.rawValue) }
+        if let log { possibleStart = max(possibleStart ?? 0, log.checkpointed.notedLogStartOffset.rawValue) }
         manager?.all.forEach { $0.abandon() }
         fileThreads = nil
         isApplyingRound = false

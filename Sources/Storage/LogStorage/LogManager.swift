@@ -95,15 +95,13 @@ public final class LogManager: RecoveryPointKeeper {
         let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
         let found = FoundLog(partition: partition, path: path, opened: opened)
         try awaitRevocation(of: partition, in: opened.directory)
-        do {
+        return try opened.directory.writing {
             let metadata = try present.map { _ in try store.takeUp(found, for: topicID) } ?? nil
             // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
             if metadata == nil { try opened.checkpoints.removeDurably([partition]) }
             var recovered = try store.recoverLog(found, settings, lane.scanContext)
             try recovered.identify(metadata, orWrite: topicID)
             return try adopt(recovered)
-        } catch {
-            throw opened.directory.writeFailed(error)
         }
     }
 
@@ -203,12 +201,12 @@ public final class LogManager: RecoveryPointKeeper {
     // MARK: Periodic maintenance
 
     func note(_ point: RecoveryPoint, of log: PartitionLog) {
-        log.notedLogStartOffset = max(log.notedLogStartOffset, point.logStartOffset)
+        let logStartOffset = log.checkpointed.noteLogStart(point.logStartOffset)
         let inventory = log.partition.isRepairable ? LogInventory(of: log, below: point.recoveryPoint) : nil
         checkpoints(of: log)?.update(log.partition) { offsets in
             offsets.inventory = inventory
             offsets.recoveryPoint = point.recoveryPoint
-            offsets.logStartOffset = log.notedLogStartOffset
+            offsets.logStartOffset = logStartOffset
             offsets.highWatermark = log.highWatermark
             offsets.firstDirtyOffset =
                 log.configuration.cleanupPolicy.contains(.compact) ? log.firstDirtyOffset : nil

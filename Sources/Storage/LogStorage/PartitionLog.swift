@@ -45,7 +45,7 @@ public final class PartitionLog {
     public let partition: TopicPartition
     /// The ID in `partition.metadata`; nil if the log has none, or was opened without a `LogStore`.
     public internal(set) var topicID: TopicID?
-    public internal(set) var configuration: LogConfiguration
+    public private(set) var configuration: LogConfiguration
     public let directory: LogDirectory
     public weak var observer: (any PartitionLogObserver)?
 
@@ -57,67 +57,43 @@ public final class PartitionLog {
     let logger: Logger
     var segments: SegmentList
     var producers: ProducerStates
-    /// The number of write or sync failures that have lost appends.
-    private var lossCount = 0
     var leaderEpochs: LeaderEpochCache
     /// Writes and syncs the log's appends, and reports back through `commitOwner`.
     var commit: GroupCommit
-    /// Offset of the newest producer snapshot on disk, so that an unchanged state is not written twice.
-    var snapshotOffset: Offset?
-    /// The offsets of outdated producer snapshots, which are removed once a checkpoint relies on a newer one.
-    var supersededSnapshots: [Offset] = []
-    /// Counts truncations and removals of producer snapshots, which invalidate a checkpoint in progress.
-    var cutCount = 0
+    var snapshots: ProducerSnapshots
     /// Files of deleted segments that wait for `file.delete.delay.ms` before they are removed.
     var deletedFiles = DeletedFiles()
     /// The log's jobs on other threads; see PartitionLog+FileWork.swift.
     var fileWork = FileWorkState()
     /// The damage that recovery found in the log and left in place.
-    public internal(set) var damage: [LogDamage] = []
+    public let damage: [LogDamage]
     var integrity = LogIntegrity()
-    var isClosed = false
+    private(set) var isClosed = false
     /// Set while the log is new and its files are not yet synced. They are synced before the log's first
     /// change.
     var pendingCreation: PendingLogCreation?
     /// Whether the log's files are unchanged since a clean shutdown.
     var isUntouched: Bool
-    /// The target offset of an unfinished truncation, for example one that a full disk has interrupted.
-    var cutTarget: Offset?
-    /// The offset at which the log restarts, while a truncation of the whole log is unfinished because the
-    /// disk is full. Reads fail until that truncation is finished.
-    var startTarget: Offset?
+    var truncations = Truncations()
     /// The monotonic time of the oldest append that still waits for the sync that `flush.ms` requires. Nil if
     /// there is none or `flush.ms` is not set.
     private var unsyncedSinceMilliseconds: UInt64?
     /// Caches the file positions where recent reads ended, so that sequential reads need no index lookup.
     var readPositions = ReadPositions()
 
-    /// The recovery point in the checkpoint file is at least this offset. Compaction stays below it. Above
-    /// the recovery point, recovery would mistake the offset gaps that compaction leaves for lost records.
-    public internal(set) var checkpointedRecoveryPoint: Offset
-    /// The log start offset in the checkpoint file is at least this offset. So records below it stay deleted
-    /// after a crash.
-    var checkpointedLogStartOffset: Offset
-    /// The next write of the checkpoint file will store a log start offset of at least this value.
-    var notedLogStartOffset: Offset
-    /// Where the log started before `advanceLogStartDurably`, while that call's write is in progress.
-    var logStartBeforeWrite: Offset?
+    var checkpointed: CheckpointedOffsets
     /// The log's compaction state: the first dirty offset and the running round.
     var cleaning = CleaningState()
     /// Set while the log is copied to another log directory. It is not compacted meanwhile.
     var copyInProgress: CopyInProgress?
     /// Set while the log prepares for another lane. No checkpoint, retention or compaction begins meanwhile.
     public internal(set) var isLeavingLane = false
-    /// The checkpoint rounds and the steps of `afterFileWork` that will use the log in a later turn.
-    var pendingStepCount = 0
     /// The offset below which compaction may have removed expired tombstones or transaction markers; see
-    /// PartitionLog+Purging.swift.
+    /// CleaningState.swift.
     public internal(set) var purgedEndOffset: Offset
     /// The number of times since the log was opened that compaction has removed expired tombstones or
     /// transaction markers from a segment.
     public internal(set) var purgeCount = 0
-    /// The arguments of `forgetProducers`, which apply again when the producer state is rebuilt.
-    var forgottenProducers: (limit: Int64, offset: Offset)?
 
     /// The first offset that `read` may be asked for.
     public internal(set) var logStartOffset: Offset { didSet { updateEarliestOffset() } }
@@ -128,23 +104,21 @@ public final class PartitionLog {
     /// The offset up to which all in-sync replicas have the log; moved by `advanceHighWatermark`.
     public internal(set) var highWatermark: Offset
 
-    /// Creates a log from the result of `LogRecovery`.
-    init(
-        partition: TopicPartition, configuration: LogConfiguration, lane: LogLane, place: LogPlace,
-        contents: RecoveredLog
-    ) throws(LogError) {
-        self.partition = partition
+    /// Opens a recovered log for use on `lane`, the thread that will own it.
+    public init(_ recovered: RecoveredPartition, lane: LogLane) throws(LogError) {
+        let contents = recovered.contents
+        partition = recovered.opening.partition
         topicID = contents.topicID
-        self.configuration = configuration
+        configuration = recovered.opening.configuration
         self.lane = lane
-        self.place = place
+        place = recovered.place
         directory = place.directory
         logger = place.directory.logger.named("log")
         segments = contents.segments
         for segment in contents.segments.all { segment.distrustOffsets() }
         producers = contents.producers
         leaderEpochs = contents.leaderEpochs
-        snapshotOffset = contents.snapshotOffset
+        snapshots = ProducerSnapshots(newestOffset: contents.snapshotOffset)
         damage = contents.damage
         integrity.leftovers = contents.leftovers
         pendingCreation = contents.pendingCreation
@@ -153,9 +127,9 @@ public final class PartitionLog {
         logStartOffset = contents.logStartOffset
         earliestOffset = contents.logStartOffset
         highWatermark = contents.logStartOffset
-        checkpointedRecoveryPoint = contents.checkpointedRecoveryPoint
-        checkpointedLogStartOffset = contents.checkpointedLogStartOffset
-        notedLogStartOffset = contents.checkpointedLogStartOffset
+        checkpointed = CheckpointedOffsets(
+            recoveryPoint: contents.checkpointedRecoveryPoint,
+            logStartOffset: contents.checkpointedLogStartOffset)
         let owner = CommitOwner()
         do {
             commit = try GroupCommit(
@@ -174,6 +148,46 @@ public final class PartitionLog {
 
     /// Forwards callbacks from `GroupCommit` to the log, because `init` cannot pass `self` to it.
     private let commitOwner: CommitOwner
+
+    /// Opens a log, with crash recovery if needed (see RecoveryTables.swift), or creates it.
+    /// PendingLogCreation.swift explains when a new log becomes durable.
+    public static func open(
+        _ opening: LogOpening, in directory: LogDirectory, lane: LogLane
+    ) throws(LogError) -> PartitionLog {
+        try PartitionLog(try recover(opening, in: directory, lane.scanContext), lane: lane)
+    }
+
+    /// Recovers a log's files: the first step of opening it. Runs on any thread, with that thread's
+    /// `context`.
+    public static func recover(
+        _ opening: LogOpening, in directory: LogDirectory, _ context: ScanContext
+    ) throws(LogError) -> RecoveredPartition {
+        var recovered = try RecoveredPartition.recoverUnsynced(opening, in: directory, context)
+        try recovered.sync()
+        return recovered
+    }
+
+    /// Completes this log as the copy of `source` at the end of a move. Takes over the state that is not in
+    /// the copied batches: settings, high watermark, log start offset, producers, leader epochs and
+    /// `purgedEndOffset`.
+    func takeOver(_ source: PartitionLog) throws(LogError) {
+        topicID = source.topicID
+        updateConfiguration(source.configuration)
+        advanceHighWatermark(to: source.highWatermark)
+        try advanceLogStart(to: source.logStartOffset)
+        producers = source.producers
+        leaderEpochs = source.leaderEpochs
+        try writeLeaderEpochs()
+        try setPurgedEndOffset(source.purgedEndOffset)
+        purgeCount = source.purgeCount
+    }
+
+    /// Replaces the log's settings; they apply to later operations.
+    public func updateConfiguration(_ configuration: LogConfiguration) {
+        self.configuration = configuration
+        producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
+        followRemoteTier()
+    }
 
     /// Continues on another lane after `LogManager.detach`.
     func enter(_ lane: LogLane) {
@@ -212,41 +226,32 @@ public final class PartitionLog {
         producers.onHighWatermarkUpdated(target)
     }
 
-    /// Tells the log that `point` is durably checkpointed, so that it can drop older epochs and snapshots.
-    public func noteCheckpointed(_ point: RecoveryPoint) throws(LogError) {
-        checkpointedRecoveryPoint = point.recoveryPoint
-        checkpointedLogStartOffset = point.logStartOffset
-        // Drop the leader epochs below the log start offset now that this offset is on disk. Before that, a
-        // crash would have restored the old log start offset, whose epochs are still needed.
-        if leaderEpochs.truncateFromStart(point.logStartOffset) { try startWritingLeaderEpochs() }
-        try removeSupersededSnapshots()
-    }
-
     /// Call before any change to the log. Throws if the log is closed or offline, makes a new log durable,
     /// and finishes a truncation that a full disk has interrupted.
     /// - Parameter isAppend: a new log is synced in the background, and the append waits for that.
     func checkChangeable(isAppend: Bool = false) throws(LogError) {
-        if fileWork.holdCount > 0 { finishFileWork() }
+        if fileWork.holdsChanges { finishFileWork() }
         try checkOpen()
         isUntouched = false
         if pendingCreation != nil { try settle(inBackground: isAppend) }
-        if cutTarget != nil || startTarget != nil { try finishInterrupted() }
+        if truncations.isUnfinished { try finishInterrupted() }
     }
 
-    private func finishInterrupted() throws(LogError) {
-        // The truncation must wait for I/O in flight, but only the thread that owns the I/O queue may wait.
-        // On another thread, fail for now; a later call tries again.
-        if lane.isQueueAway && !commit.isIdle { throw .noSpace(path: directory.path) }
-        do {
-            if !commit.hasFailed { try commit.drain() }
-            if let startTarget {
-                try startAnew(at: startTarget)
-            } else if let cutTarget {
-                try cutBack(to: cutTarget)
+    /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
+    /// - Parameter inBackground: a log with a topic ID does not wait, but holds its appends back until then.
+    private func settle(inBackground: Bool) throws(LogError) {
+        guard let pendingCreation else { return }
+        try directory.writing {
+            let syncs = try pendingCreation.prepareSyncs(of: segments.active, in: place)
+            if inBackground, pendingCreation.topicID != nil,
+                commit.wave.heldFileCount < SyncWave.heldFileLimit
+            {
+                commit.sync(syncs, for: .creation)
+            } else {
+                try syncs.perform()
             }
-        } catch {
-            throw directory.writeFailed(error)
         }
+        self.pendingCreation = nil
     }
 
     func checkUsable() throws(LogError) {
@@ -296,15 +301,15 @@ public final class PartitionLog {
     /// disk is full. Appends that the observer makes during this call may remain unsynced.
     public func syncNow() throws(LogError) {
         try checkChangeable()
-        let lossesBefore = lossCount
+        let lossesBefore = commit.failureCount
         try drainAndSync()
-        guard lossCount == lossesBefore else { throw .noSpace(path: directory.path) }
+        guard commit.failureCount == lossesBefore else { throw .noSpace(path: directory.path) }
     }
 
     /// Blocks until all appends that remain in the log are durable. Throws if a failed write has lost appends
     /// and the log could not yet be truncated to remove them.
     func drainAndSync() throws(LogError) {
-        do {
+        try directory.writing {
             commit.requestSync()
             commit.flush()
             try commit.drain()
@@ -313,8 +318,6 @@ public final class PartitionLog {
                 commit.flush()
                 try commit.drain()
             }
-        } catch {
-            throw directory.writeFailed(error)
         }
         if cutTarget != nil { throw .noSpace(path: directory.path) }
     }
@@ -322,7 +325,6 @@ public final class PartitionLog {
     fileprivate func commitFailed(_ error: IOError) {
         let reason = directory.writeFailed(error)
         let lostFrom = commit.writtenEndOffset
-        lossCount += 1
         logger.log(
             .error, "appends lost",
             [
@@ -333,6 +335,56 @@ public final class PartitionLog {
             try? cutBack(to: lostFrom)
         }
         observer?.logLostAppends(self, from: lostFrom, because: reason)
+    }
+
+    // MARK: Closing
+
+    /// Ends the use of the log: everything appended is made durable, files are trimmed and closed. A log
+    /// closed in this way opens without recovery.
+    public func close() throws(LogError) -> RecoveryPoint {
+        cancelCleaning()
+        finishFileWork()
+        if pendingCreation != nil || isUntouched && !leaderEpochs.isDirty {
+            try checkUsable()
+            endUse()
+            return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
+        }
+        try checkChangeable()
+        try drainAndSync()
+        if leaderEpochs.isDirty { try writeLeaderEpochs() }
+        try directory.writing {
+            let active = segments.active
+            let names = try place.openDirectory()
+            try active.trim()
+            try active.file().sync(.full)
+            commit.noteSynced()
+            try active.sealIndexes()
+            try writeProducerSnapshot(at: logEndOffset, sync: true)
+            try names.sync()
+        }
+        endUse()
+        return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
+    }
+
+    /// Closes the log without writing anything, because its directory has failed or is about to be deleted.
+    /// Pending appends are dropped without notifying the observer.
+    public func abandon() {
+        cancelCleaning()
+        endUse()
+    }
+
+    private func endUse() {
+        isClosed = true
+        commit.abandon()
+        lane.forget(self)
+        for segment in segments.all { segment.releaseFiles() }
+    }
+
+    /// Closes the descriptors and mappings of segments that are not read any more.
+    func releaseUnusedFiles() {
+        // A compacted segment cannot be opened again by its name until its swap has ended.
+        if hasFileWork { return }
+        for segment in segments.all { segment.releaseUnused() }
     }
 
     deinit {
@@ -359,51 +411,4 @@ public final class PartitionLog {
             log.lane.noteDirty(log)
         }
     }
-}
-
-/// A place in a segment file where recovery expected a valid batch and found none. The bytes are kept.
-public struct LogDamage: Sendable, Equatable {
-    public let path: String
-    public let position: Int64
-    public let reason: String
-}
-
-/// A small cache of the offsets and file positions at which recent reads ended. A sequential reader finds the
-/// start of its next read here without an index lookup.
-struct ReadPositions {
-    private var entries: InlineArray<4, Entry> = InlineArray(repeating: Entry())
-    private var next = 0
-
-    private struct Entry {
-        var segmentBaseOffset = Offset(-1)
-        var offset = Offset(-1)
-        var position: Int64 = 0
-    }
-
-    /// The position of the batch that begins at exactly `offset` in the segment, if a read has just ended
-    /// there.
-    func position(of offset: Offset, inSegment baseOffset: Offset) -> Int64? {
-        for index in entries.indices
-        where entries[index].offset == offset && entries[index].segmentBaseOffset == baseOffset {
-            return entries[index].position
-        }
-        return nil
-    }
-
-    /// Caches that a read from `offset` starts at the file position `position`. Overwrites the entry for the
-    /// offset `previous`, where the same reader's last read began, or else the oldest entry.
-    mutating func note(
-        _ offset: Offset, position: Int64, inSegment baseOffset: Offset, after previous: Offset
-    ) {
-        var slot = next
-        for index in entries.indices
-        where entries[index].offset == previous && entries[index].segmentBaseOffset == baseOffset {
-            slot = index
-        }
-        if slot == next { next = (next + 1) % entries.count }
-        entries[slot] = Entry(segmentBaseOffset: baseOffset, offset: offset, position: position)
-    }
-
-    /// Clears the cache. Needed after truncation and compaction, which change file positions.
-    mutating func removeAll() { entries = InlineArray(repeating: Entry()) }
 }

@@ -74,6 +74,8 @@ final class GroupCommit: AppendCompletionHandler {
     let wave: SyncWave
     private var nextToken: UInt64 = 0
     private var failure: IOError?
+    /// The number of write or sync failures that have lost appends.
+    private(set) var failureCount = 0
     /// When the pending appends reach this size, they are written at once instead of at the next `flush`.
     /// Collecting more would use more memory, and the bytes would leave the CPU cache before they are
     /// written.
@@ -349,6 +351,7 @@ final class GroupCommit: AppendCompletionHandler {
         inFlight.removeAll(keepingCapacity: true)
         forgetPending()
         queuedEndOffset = writtenEndOffset
+        failureCount += 1
         owner.groupCommitFailed(error)
     }
 

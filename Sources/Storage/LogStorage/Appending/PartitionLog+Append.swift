@@ -35,25 +35,6 @@ public struct AppendOptions: Sendable {
     }
 }
 
-/// Totals over the batches of an append, collected while they are validated.
-private struct AppendSummary {
-    var batchCount = 0
-    var recordCount: Int64 = 0
-    var maxTimestamp = Timestamp.none
-    var lastOffset = Offset(-1)
-    /// The end of the last offset gap in the batches; from here on every offset has a record.
-    var gapEnd = Offset.zero
-    /// The header of the last validated batch, kept so that a single batch is parsed only once.
-    var header: RecordBatchHeader?
-
-    /// Adds a batch that a follower has received from its leader to the totals.
-    mutating func note(_ header: RecordBatchHeader) {
-        batchCount += 1
-        lastOffset = header.lastOffset
-        maxTimestamp = max(maxTimestamp, header.maxTimestamp)
-    }
-}
-
 extension PartitionLog {
     /// Appends record batches as the partition's leader: checks them, gives them offsets and the leader epoch
     /// in place, and queues them. See `LogLane.flush` for what happens next.
@@ -71,10 +52,10 @@ extension PartitionLog {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable(isAppend: true)
         commit.wave.isAppending = true
-        let now = lane.now
-        var summary = try checkFromClient(batches, origin: origin, now: now)
+        let context = lane.scanContext
+        let now = context.now
         var batches = batches
-        if origin == .client { try recompress(&batches, &summary) }
+        let summary = try AppendSummary(&batches, origin: origin, now: now, configuration, context)
         if summary.batchCount == 1, let header = summary.header {
             if let duplicate = try checkProducer(header, of: batches, origin, options) { return duplicate }
         }
@@ -96,7 +77,7 @@ extension PartitionLog {
                 // Reuse the header that validation has parsed.
                 header = known
             } else {
-                header = try self.header(of: batches, at: position - batches.range.lowerBound, index: 0)
+                header = try batches.batchHeader(at: position - batches.range.lowerBound)
             }
             var bytes = batches.buffer.mutableBytes(position..<position + header.byteCount)
             RecordBatch.assign(baseOffset: nextOffset, leaderEpoch: leaderEpoch, in: &bytes)
@@ -133,7 +114,8 @@ extension PartitionLog {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable(isAppend: true)
         commit.wave.isAppending = true
-        let summary = try checkFromLeader(batches, leaderEpoch: leaderEpoch)
+        let summary = try AppendSummary(
+            fromLeader: batches, leaderEpoch: leaderEpoch, logEndOffset: logEndOffset)
         try inheritPurge(gapEnd: summary.gapEnd, leaderHighWatermark: leaderHighWatermark)
         if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount,
             isInReach(summary.lastOffset)
@@ -142,7 +124,7 @@ extension PartitionLog {
         }
         var start = 0
         while start < batches.byteCount {
-            try bridgeGap(before: try header(of: batches, at: start, index: 0), durably: durably)
+            try bridgeGap(before: try batches.batchHeader(at: start), durably: durably)
             let (end, summary) = try segmentful(of: batches, from: start)
             let lower = batches.range.lowerBound
             _ = try append(
@@ -159,7 +141,7 @@ extension PartitionLog {
         var summary = AppendSummary()
         var end = start
         while end < batches.byteCount {
-            let header = try header(of: batches, at: end, index: summary.batchCount)
+            let header = try batches.batchHeader(at: end, index: summary.batchCount)
             if end > start, end + header.byteCount - start > configuration.segmentByteCount { break }
             if end > start, !isInReach(header.lastOffset) { break }
             summary.note(header)
@@ -168,7 +150,7 @@ extension PartitionLog {
         return (end, summary)
     }
 
-    /// Appends batches that `checkFromLeader` has validated.
+    /// Appends batches of the leader that are validated.
     private func append(
         _ batches: BufferSlice, _ summary: AppendSummary, durably: Bool
     ) throws(LogError) -> Offset {
@@ -178,7 +160,7 @@ extension PartitionLog {
         var position = batches.range.lowerBound
         var nextOffset = logEndOffset
         while position < batches.range.upperBound {
-            let header = try header(of: batches, at: position - batches.range.lowerBound, index: 0)
+            let header = try batches.batchHeader(at: position - batches.range.lowerBound)
             if header.partitionLeaderEpoch > (leaderEpochs.latest?.epoch ?? .none) {
                 leaderEpochs.assign(header.partitionLeaderEpoch, header.baseOffset)
             }
@@ -189,171 +171,6 @@ extension PartitionLog {
         commit.append(batches, endOffset: nextOffset, durably: durably)
         noteUnsynced()
         return nextOffset
-    }
-
-    // MARK: Pass one: checks, nothing changes
-
-    private func header(
-        of batches: BufferSlice, at start: Int, index: Int
-    ) throws(LogError) -> RecordBatchHeader {
-        do {
-            let bytes = batches.bytes
-            return try RecordBatchHeader(parsing: bytes.extracting(start..<bytes.byteCount))
-        } catch {
-            throw .batch(error, index: index)
-        }
-    }
-
-    private func checkFromClient(
-        _ batches: BufferSlice, origin: AppendOrigin, now: Timestamp
-    ) throws(LogError) -> AppendSummary {
-        var summary = AppendSummary()
-        var start = 0
-        while start < batches.byteCount {
-            var header = try header(of: batches, at: start, index: summary.batchCount)
-            guard header.byteCount <= configuration.maximumBatchByteCount else {
-                throw .batchTooLarge(byteCount: header.byteCount, limit: configuration.maximumBatchByteCount)
-            }
-            try check(header, at: start, of: batches, index: summary.batchCount)
-            if origin == .client {
-                do {
-                    try RecordBatch.validateFromProducer(header)
-                } catch {
-                    throw .batch(error, index: summary.batchCount)
-                }
-                let times = try checkRecords(header, at: start, of: batches)
-                try checkTimes(times, now: now)
-                header.maxTimestamp = times.latest
-            }
-            summary.batchCount += 1
-            summary.recordCount += Int64(header.recordCount)
-            summary.maxTimestamp = max(summary.maxTimestamp, header.maxTimestamp)
-            start += header.byteCount
-            summary.header = header
-        }
-        if summary.batchCount == 0 { throw .emptyAppend }
-        if summary.batchCount > 1, origin == .client { throw .moreThanOneBatch(summary.batchCount) }
-        if batches.byteCount > configuration.segmentByteCount {
-            throw .appendTooLarge(
-                byteCount: batches.byteCount, segmentByteCount: configuration.segmentByteCount)
-        }
-        return summary
-    }
-
-    private func checkFromLeader(
-        _ batches: BufferSlice, leaderEpoch: LeaderEpoch?
-    ) throws(LogError) -> AppendSummary {
-        var summary = AppendSummary()
-        var expected = logEndOffset
-        var start = 0
-        while start < batches.byteCount {
-            let header = try header(of: batches, at: start, index: summary.batchCount)
-            try check(header, at: start, of: batches, index: summary.batchCount)
-            // Compaction on the leader may leave gaps, but offsets never decrease.
-            guard header.baseOffset >= expected else {
-                throw .unexpectedOffset(found: header.baseOffset, expected: expected)
-            }
-            // The checksum does not cover the epoch. An epoch above the leader's own can only be corruption.
-            if let leaderEpoch, header.partitionLeaderEpoch > leaderEpoch {
-                throw .unexpectedLeaderEpoch(found: header.partitionLeaderEpoch, current: leaderEpoch)
-            }
-            if let end = header.gapEnd(after: expected) { summary.gapEnd = end }
-            expected = header.nextOffset
-            summary.note(header)
-            start += header.byteCount
-        }
-        if summary.batchCount == 0 { throw .emptyAppend }
-        return summary
-    }
-
-    private func check(
-        _ header: RecordBatchHeader, at start: Int, of batches: BufferSlice, index: Int
-    ) throws(LogError) {
-        guard start + header.byteCount <= batches.byteCount else {
-            throw .batch(.truncated(have: batches.byteCount - start, need: header.byteCount), index: index)
-        }
-        do {
-            try RecordBatch.validate(
-                batches.bytes.extracting(start..<start + header.byteCount), header: header)
-        } catch {
-            throw .batch(error, index: index)
-        }
-    }
-
-    /// The earliest and the latest timestamp of the records in a client's batch.
-    private struct RecordTimes {
-        let earliest: Timestamp
-        let latest: Timestamp
-    }
-
-    /// Validates the records of a client's batch as `dmq.record.validation` requires; returns their time
-    /// range.
-    ///
-    /// Some clients put no largest timestamp, or a wrong one, into the batch header, but retention and
-    /// timestamp lookups need it. So it is taken from the records whenever they are parsed. With CreateTime
-    /// they are always parsed if the header's value is missing or below the base timestamp.
-    private func checkRecords(
-        _ header: RecordBatchHeader, at start: Int, of batches: BufferSlice
-    ) throws(LogError) -> RecordTimes {
-        let isCompacted = configuration.cleanupPolicy.contains(.compact)
-        let isTimeless = header.maxTimestamp == .none || header.maxTimestamp < header.baseTimestamp
-        let isWanted =
-            switch configuration.recordValidation {
-            case .none: isCompacted
-            case .uncompressed: isCompacted || header.attributes.codec == CompressionCodec.none
-            case .all: true
-            }
-        guard isWanted || isTimeless && configuration.timestampType == .createTime else {
-            return RecordTimes(earliest: header.baseTimestamp, latest: header.maxTimestamp)
-        }
-        do {
-            let summary = try RecordBatch.validateRecords(
-                batches.bytes.extracting(start..<start + header.byteCount), header: header,
-                decompressor: lane.scanContext.decompressor, requireKeys: isCompacted)
-            return RecordTimes(earliest: summary.minTimestamp, latest: summary.maxTimestamp)
-        } catch {
-            throw .batch(error, index: 0)
-        }
-    }
-
-    /// Recompresses a client's batch if its codec differs from `compression.type`.
-    private func recompress(
-        _ batches: inout BufferSlice, _ summary: inout AppendSummary
-    ) throws(LogError) {
-        guard let wanted = configuration.compression, let header = summary.header,
-            header.attributes.codec != wanted.codec
-        else { return }
-        let context = lane.scanContext
-        do throws(RecordBatchError) {
-            let bytes = try RecordBatch.recompressed(
-                batches.bytes, header: header, codec: wanted.codec, level: wanted.level,
-                decompressor: context.decompressor, compressor: context.compressor)
-            // A batch that cannot be recompressed with this codec is stored as it was sent.
-            guard let bytes else { return }
-            batches = BufferSlice(IOBuffer(copying: bytes))
-            summary.header = try RecordBatchHeader(parsing: batches.bytes)
-        } catch {
-            throw .batch(error, index: 0)
-        }
-        guard batches.byteCount <= configuration.maximumBatchByteCount else {
-            throw .batchTooLarge(byteCount: batches.byteCount, limit: configuration.maximumBatchByteCount)
-        }
-        guard batches.byteCount <= configuration.segmentByteCount else {
-            throw .appendTooLarge(
-                byteCount: batches.byteCount, segmentByteCount: configuration.segmentByteCount)
-        }
-    }
-
-    private func checkTimes(_ times: RecordTimes, now: Timestamp) throws(LogError) {
-        guard configuration.timestampType == .createTime, times.latest != .none else { return }
-        let before = configuration.timestampBeforeMaximumMilliseconds
-        let after = configuration.timestampAfterMaximumMilliseconds
-        let earliest = Timestamp(max(now.rawValue.subtractingSaturated(before), 0))
-        let latest = Timestamp(now.rawValue.addingSaturated(after))
-        let worst = times.latest > latest ? times.latest : times.earliest
-        guard worst <= latest, worst >= earliest || worst == .none else {
-            throw .timestampOutOfRange(timestamp: worst, now: now, earliest: earliest, latest: latest)
-        }
     }
 
     /// Checks the batch against the producer state. Returns the original result if the batch is a duplicate.
@@ -384,7 +201,7 @@ extension PartitionLog {
         }
     }
 
-    // MARK: Pass two: the batches are added to the log
+    // MARK: Adding validated batches
 
     /// Rolls the segment if the append does not fit, and preallocates disk space for it. Also throws if
     /// earlier appends fail to be written during the roll, because the new append was validated as following
@@ -436,18 +253,100 @@ extension PartitionLog {
     private func takeBack(because error: IOError) -> LogError {
         let reason = directory.writeFailed(error)
         if directory.failure == nil {
-            cutTarget = logEndOffset
+            truncations.requireCut(at: logEndOffset)
             try? checkChangeable()
         }
         return reason
     }
 
-    func writeLeaderEpochs() throws(LogError) {
-        do {
-            try leaderEpochs.write(
-                to: LogLayout.path(place.path, LogLayout.leaderEpochCheckpoint), place.fileSystem)
+    // MARK: Wide gaps
+
+    // Compaction can leave a gap that is wider than the 2^31 offsets of a segment. A copy of such a log
+    // cannot begin a segment behind the gap, because recovery would take the distance for lost records. It
+    // crosses the gap with empty batches instead, which compaction leaves behind too.
+
+    /// Each takes a segment. The checksum does not cover a base offset, so a wider gap counts as damage.
+    private static let bridgeLimit: Int64 = 1_024
+    private static let segmentSpan = Int64(Int32.max)
+
+    /// Whether a segment that begins at the log end offset can hold this offset.
+    private func isInReach(_ offset: Offset) -> Bool { offset - logEndOffset <= Self.segmentSpan }
+
+    /// Appends empty batches until a batch is in reach.
+    private func bridgeGap(before batch: RecordBatchHeader, durably: Bool) throws(LogError) {
+        while !isInReach(batch.lastOffset) {
+            let offset = min(logEndOffset + Self.segmentSpan, batch.baseOffset - 1)
+            let builder = RecordBatchBuilder(
+                baseOffset: offset, partitionLeaderEpoch: batch.partitionLeaderEpoch, lastOffset: offset,
+                maxTimestamp: batch.maxTimestamp)
+            guard (batch.baseOffset - logEndOffset) / Self.segmentSpan <= Self.bridgeLimit,
+                let bytes = try? builder.finish(compressor: Compressor())
+            else { throw .unexpectedOffset(found: batch.baseOffset, expected: logEndOffset) }
+            _ = try appendAsFollower(BufferSlice(IOBuffer(copying: bytes)), durably: durably)
+        }
+    }
+
+    // MARK: Rolls
+
+    // A roll does not wait for the disk. Its syncs run in the background, and until they have completed no
+    // record of the new segment counts as synced and the recovery point does not advance.
+
+    /// Ends the active segment and begins the next at the log's end.
+    public func roll() throws(LogError) {
+        try checkChangeable()
+        try roll(now: lane.now)
+    }
+
+    func roll(now: Timestamp) throws(LogError) {
+        try directory.writing {
+            try commit.drainWrites()
+            // A write has just failed, and the log is not yet truncated to remove the lost appends.
+            if cutTarget != nil { throw LogError.noSpace(path: directory.path) }
+            guard segments.active.byteCount > 0 else { return }
+            isUntouched = false
+            let oldFile = try segments.active.file()
+            var syncs = FileSyncs()
+            syncs.add(directory: try place.openDirectory())
+            let outcome = Result { try replaceActiveSegment(now: now, syncs) }
+            // The syncs follow also after an error, because the old segment may be sealed by then.
+            if commit.wave.heldFileCount >= SyncWave.heldFileLimit {
+                try syncs.perform()
+                syncs = FileSyncs()
+            }
+            // Even if all its batches are synced: sealing has changed its size.
+            syncs.add(oldFile)
+            commit.sync(syncs, for: .roll)
+            try outcome.get()
+        }
+    }
+
+    private func replaceActiveSegment(now: Timestamp, _ syncs: FileSyncs) throws(IOError) {
+        try segments.active.seal(deferring: syncs)
+        try writeProducerSnapshot(at: logEndOffset, sync: false)
+        let new = try createSegment(now: now)
+        // The journal acknowledges records without a sync of this file, and the sync of a directory need not
+        // write the inodes of its files.
+        syncs.add(try new.file())
+        segments.append(new)
+        try commit.switchSegment(to: new)
+    }
+
+    /// Creates an empty segment at the log end offset.
+    private func createSegment(now: Timestamp) throws(IOError) -> LogSegment {
+        let names = try place.openDirectory()
+        do throws(IOError) {
+            return try LogSegment.create(
+                baseOffset: logEndOffset, place: place, configuration: configuration, now: now,
+                jitter: lane.nextJitter(below: configuration.segmentJitterMilliseconds))
         } catch {
-            throw directory.writeFailed(error)
+            guard error.errno.meansNoSpace || error.meansNoHandle else { throw error }
+            // Remove the half-created files. After a truncation their base offset could lie inside another
+            // segment, and recovery would take them for a segment of the log.
+            for kind in LogFileKind.allCases where kind != .producerSnapshot {
+                try SegmentSwap.removeIfPresent(place.filePath(kind, logEndOffset), place.fileSystem)
+            }
+            try names.sync()
+            throw error
         }
     }
 }

@@ -2,7 +2,34 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
+/// The unfinished truncation of a log, and the count of all that have begun.
+struct Truncations {
+    /// The target offset of an unfinished truncation, for example one that a full disk has interrupted.
+    private(set) var cutTarget: Offset?
+    /// The offset at which the log restarts, while a truncation of the whole log is unfinished because the
+    /// disk is full. Reads fail until that truncation is finished.
+    private(set) var startTarget: Offset?
+    /// Counts truncations and removals of producer snapshots, which invalidate a checkpoint in progress.
+    private(set) var count = 0
+
+    var isUnfinished: Bool { cutTarget != nil || startTarget != nil }
+
+    mutating func invalidateCheckpoints() { count += 1 }
+    /// Has the next change of the log truncate it first.
+    mutating func requireCut(at offset: Offset) { cutTarget = offset }
+    mutating func beginCut(at offset: Offset) { (cutTarget, count) = (offset, count + 1) }
+    mutating func endCut() { cutTarget = nil }
+    mutating func beginRestart(at offset: Offset) {
+        (startTarget, cutTarget, count) = (offset, nil, count + 1)
+    }
+    mutating func endRestart() { startTarget = nil }
+}
+
 extension PartitionLog {
+    var cutTarget: Offset? { truncations.cutTarget }
+    var startTarget: Offset? { truncations.startTarget }
+    var cutCount: Int { truncations.count }
+
     /// Removes all records from `offset` on, as a follower does when its log diverges from the
     /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
     ///
@@ -22,11 +49,7 @@ extension PartitionLog {
         guard offset >= logStartOffset else {
             throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
         }
-        do {
-            try commit.drain()
-        } catch {
-            throw directory.writeFailed(error)
-        }
+        try directory.writing { try commit.drain() }
         guard offset < logEndOffset else {
             // No record has to go, but remove an epoch that starts at the log end. Its leader was replaced
             // before it appended anything, so the new leader does not know that epoch.
@@ -40,7 +63,7 @@ extension PartitionLog {
         let leavesNothing = endOffset < logStartOffset
         try recoveryPointKeeper?.lowerRecoveryPoint(
             of: self, to: leavesNothing ? .zero : endOffset)
-        do {
+        try directory.writing {
             if leavesNothing {
                 try startAnew(at: logStartOffset)
             } else if inBackground {
@@ -48,8 +71,6 @@ extension PartitionLog {
             } else {
                 try cutBack(to: offset)
             }
-        } catch {
-            throw directory.writeFailed(error)
         }
         logger.log(
             .info, "log truncated",
@@ -57,13 +78,9 @@ extension PartitionLog {
         return logEndOffset
     }
 
-    /// The segment and file position at which a truncation cuts the log.
-    private struct Cut {
-        let segmentIndex: Int
-        let position: Int64
-        /// The offset after the last remaining batch, or the segment's base offset if none remains in it.
-        let endOffset: Offset
-    }
+    /// The place at which a truncation cuts the log. `endOffset` is the offset after the last remaining
+    /// batch, or the segment's base offset if none remains in it.
+    private typealias Cut = (segmentIndex: Int, position: Int64, endOffset: Offset)
 
     private func cut(at offset: Offset) throws(LogError) -> Cut {
         let index = segments.floorIndex(offset) ?? 0
@@ -71,22 +88,13 @@ extension PartitionLog {
         // After a failed write, cut at the end of the written bytes. The lost batches are not in the file, so
         // a scan could not find them.
         if offset == writtenEndOffset, segment === segments.active {
-            return Cut(segmentIndex: index, position: commit.pendingPosition, endOffset: offset)
+            return (index, commit.pendingPosition, offset)
         }
         // A log must not end in damage, because the next append would hide it.
         let fault = segment.health.faults.first { $0.offsets.upperBound >= offset }
         let end = fault?.positions.lowerBound ?? segment.byteCount
         let position = try locate(offset, in: segment, endPosition: end)?.position ?? end
-        return Cut(
-            segmentIndex: index, position: position, endOffset: try endOffset(before: position, in: segment))
-    }
-
-    private func endOffset(before position: Int64, in segment: LogSegment) throws(LogError) -> Offset {
-        let from = position > 0 ? try segment.offsetIndex().floor(position: position - 1)?.position : nil
-        var scanner = try segment.scanner(from: from ?? 0, to: position, buffer: lane.scanBuffer)
-        var endOffset = segment.baseOffset
-        while let header = try scanner.next() { endOffset = header.nextOffset }
-        return endOffset
+        return (index, position, try reader(of: segment).endOffset(before: position))
     }
 
     /// Truncates the files and the derived state to `offset`, durably. No write or sync may be in flight.
@@ -102,8 +110,7 @@ extension PartitionLog {
     private func startCut(at offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)
     {
         finishFileWork()
-        cutTarget = offset
-        cutCount += 1
+        truncations.beginCut(at: offset)
         do {
             readPositions.removeAll()
             cancelCleaning()
@@ -113,10 +120,10 @@ extension PartitionLog {
             try removeSegments(from: cut.segmentIndex + 1)
             try segment.truncate(to: cut.endOffset, position: cut.position, configuration: configuration)
             let file = try segment.file()
-            try rescanTail(of: segment)
+            try segment.rescanTail(buffer: lane.scanBuffer)
             try finishCut(at: cut.endOffset, in: segment)
             try syncCut(of: file) { [self] error in
-                if error != nil { cutTarget = offset }
+                if error != nil { truncations.requireCut(at: offset) }
                 then(error)
             }
         } catch {
@@ -124,27 +131,16 @@ extension PartitionLog {
         }
     }
 
-    /// Rescans the batches after the last index entry to restore the segment's largest timestamp.
-    private func rescanTail(of segment: LogSegment) throws {
-        let from = try segment.offsetIndex().lastEntry?.position ?? 0
-        var scanner = try segment.scanner(from: from, to: segment.byteCount, buffer: lane.scanBuffer)
-        while true {
-            let isFirst = scanner.position == 0
-            guard let header = try scanner.next() else { return }
-            segment.noteTimestamp(of: header, isFirst: isFirst)
-        }
-    }
-
     /// Adjusts offsets, leader epochs and producer state to the truncated log.
     private func finishCut(at endOffset: Offset, in segment: LogSegment) throws {
         try commit.reset(to: segment, endOffset: endOffset)
         highWatermark = min(highWatermark, endOffset)
-        checkpointedRecoveryPoint = min(checkpointedRecoveryPoint, endOffset)
+        checkpointed.noteTruncation(to: endOffset)
         cleaning.noteTruncation(to: endOffset)
         leaderEpochs.truncateFromEnd(endOffset)
-        forgetSnapshots(above: endOffset)
+        snapshots.forget(above: endOffset)
         try rebuildProducers(upTo: endOffset)
-        cutTarget = nil
+        truncations.endCut()
     }
 
     /// Starts the file work of a truncation. It must end before the removed offsets are reused: recovery
@@ -166,33 +162,29 @@ extension PartitionLog {
     /// earlier records.
     public func truncateFullyAndStart(at offset: Offset) throws(LogError) {
         try checkChangeable()
-        do {
+        try directory.writing {
             try commit.drain()
             try leaveJournal()
             // Reset the checkpointed recovery point first. A crash may leave no segment; the log then
             // restarts at its checkpointed start offset, which may be below the old recovery point.
             try recoveryPointKeeper?.lowerRecoveryPoint(of: self, to: .zero)
             try startAnew(at: offset)
-        } catch {
-            throw directory.writeFailed(error)
         }
     }
 
     /// Replaces all segments with an empty one at `offset`, or resumes that after a full disk interrupted it.
     /// No write or sync may be in flight.
-    func startAnew(at offset: Offset) throws {
+    private func startAnew(at offset: Offset) throws {
         finishFileWork()
-        startTarget = offset
-        cutTarget = nil
-        cutCount += 1
+        truncations.beginRestart(at: offset)
         readPositions.removeAll()
         cancelCleaning()
         copyInProgress?.noteTruncation(to: .zero)
         // If the log start offset rises, write its checkpoint first. A crash may leave no segment; the log
         // then restarts at the checkpointed offset, and must not assign old offsets again.
-        if offset > checkpointedLogStartOffset { try writeLogStart(offset) }
+        if offset > checkpointed.logStartOffset { try writeLogStart(offset) }
         // Delete producer snapshots first: after a crash, none may describe batches that are gone.
-        forgetSnapshots(above: Offset(-1))
+        snapshots.forget(above: Offset(-1))
         try place.removeSnapshots(above: Offset(-1))
         // Only the files are removed here: `segments` must never be empty, so it is replaced below.
         try removeFiles(of: segments.all)
@@ -209,20 +201,15 @@ extension PartitionLog {
         logStartOffset = offset
         highWatermark = offset
         integrity.leftovers = RepairLeftovers()
-        checkpointedRecoveryPoint = min(checkpointedRecoveryPoint, offset)
+        checkpointed.noteTruncation(to: offset)
         cleaning.noteTruncation(to: .zero)
         try commit.reset(to: segment, endOffset: offset, isSynced: true)
         producers.removeAll(endOffset: offset)
         // Lower the checkpointed log start: if it stayed above the log end, recovery would drop new appends.
-        if offset < max(checkpointedLogStartOffset, notedLogStartOffset) { try writeLogStart(offset) }
-        startTarget = nil
-    }
-
-    func writeLogStart(_ offset: Offset) throws(LogError) {
-        guard let recoveryPointKeeper else { return }
-        try recoveryPointKeeper.writeLogStart(of: self, at: offset)
-        checkpointedLogStartOffset = offset
-        notedLogStartOffset = offset
+        if offset < max(checkpointed.logStartOffset, checkpointed.notedLogStartOffset) {
+            try writeLogStart(offset)
+        }
+        truncations.endRestart()
     }
 
     /// Removes the segments from index `first` on with their files, the last one first, so that a retry can
@@ -247,15 +234,17 @@ extension PartitionLog {
         }
     }
 
-    /// Advances the log start offset. Earlier records become unreadable at once, and `deleteOldSegments`
-    /// later deletes their segments. Durable with the next checkpoint of log start offsets.
-    public func advanceLogStart(to offset: Offset) throws(LogError) {
-        try checkUsable()
-        guard offset <= highWatermark else {
-            throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: highWatermark)
+    func finishInterrupted() throws(LogError) {
+        // The truncation must wait for I/O in flight, but only the thread that owns the I/O queue may wait.
+        // On another thread, fail for now; a later call tries again.
+        if lane.isQueueAway && !commit.isIdle { throw .noSpace(path: directory.path) }
+        try directory.writing {
+            if !commit.hasFailed { try commit.drain() }
+            if let startTarget {
+                try startAnew(at: startTarget)
+            } else if let cutTarget {
+                try cutBack(to: cutTarget)
+            }
         }
-        guard offset > logStartOffset else { return }
-        logStartOffset = offset
-        producers.truncateHead(to: offset)
     }
 }

@@ -35,12 +35,12 @@ public final class CheckpointRound: @unchecked Sendable {
         self.parts = parts
         self.directories = directories
         usedLogs = parts.map(\.log)
-        for log in usedLogs { log.pendingStepCount += 1 }
+        for log in usedLogs { log.fileWork.beginStep() }
     }
 
     /// Ends the round without its remaining steps. On the lane.
     public func abandon() {
-        while let log = usedLogs.popLast() { log.pendingStepCount -= 1 }
+        while let log = usedLogs.popLast() { log.fileWork.endStep() }
     }
 
     /// Whether `syncLogs` has anything to do.
@@ -66,29 +66,44 @@ struct CheckpointPart {
     let log: PartitionLog
     fileprivate let directory: LogDirectory
     /// The recovery point to checkpoint; nil if the log has not changed since it was opened.
-    let recoveryPoint: Offset?
+    private(set) var recoveryPoint: Offset?
     /// The log's truncation counter when the checkpoint began. A different value later reveals a truncation.
-    fileprivate let cutCount: Int
+    private let cutCount: Int
     /// The log's active segment when the round began.
-    fileprivate let segment: LogSegment
-    fileprivate let offsets: MappedIndex.Unsynced?
-    fileprivate let times: MappedIndex.Unsynced?
-    fileprivate let transactions: TransactionIndex.Unsynced?
-    fileprivate let snapshot: SnapshotDraft?
+    private let segment: LogSegment
+    private var offsets: MappedIndex.Unsynced?
+    private var times: MappedIndex.Unsynced?
+    private var transactions: TransactionIndex.Unsynced?
+    /// The producer snapshot is first written under a temporary name, so that recovery never loads it if the
+    /// log is truncated during the checkpoint.
+    private(set) var snapshot: SnapshotDraft?
     /// The journal must have retired this frame before the recovery point is applied.
-    fileprivate var journalSequence: UInt64 = 0
-    fileprivate var failure: IOError?
+    private(set) var journalSequence: UInt64 = 0
+    private(set) var failure: IOError?
 
-    /// A producer snapshot at the log end offset. It is first written under a temporary name, so that
-    /// recovery never loads it if the log is truncated during the checkpoint.
-    fileprivate struct SnapshotDraft {
-        let offset: Offset
-        let bytes: [UInt8]
-        let path: String
-        let fileSystem: any FileSystem
-
-        /// Removes the temporary file. If that fails, the next recovery removes it.
-        func discard() { try? SegmentSwap.removeIfPresent(path, fileSystem) }
+    /// Fails if the log has never held a record, its directory is offline, a truncation is unfinished, or it
+    /// is leaving its lane.
+    fileprivate init?(_ log: PartitionLog) {
+        guard log.directory.failure == nil, log.pendingCreation == nil, !log.fileWork.holdsChanges,
+            !log.isLeavingLane
+        else { return nil }
+        // The inventory must not list files that a crash may still lose.
+        if log.commit.isBeingCreated { return nil }
+        // Finish an interrupted truncation first, if the disk has space again.
+        if log.truncations.isUnfinished, (try? log.checkChangeable()) == nil { return nil }
+        (self.log, directory, cutCount, segment) = (log, log.directory, log.cutCount, log.segments.active)
+        if log.isUntouched { return }
+        segment.extendDigests()
+        let point = log.nextRecoveryPoint
+        if point == log.logEndOffset, log.producers.count > 0, log.snapshots.newestOffset != point {
+            snapshot = SnapshotDraft(
+                of: log.producers, at: point, in: log.place, suffix: LogLayout.temporarySuffix)
+        }
+        recoveryPoint = point
+        offsets = segment.openedOffsetIndex?.unsynced
+        times = segment.openedTimeIndex?.unsynced
+        transactions = segment.openedTransactionIndex?.unsynced
+        journalSequence = log.journalSequence
     }
 
     fileprivate var needsSync: Bool {
@@ -100,11 +115,7 @@ struct CheckpointPart {
             try offsets?.sync()
             try times?.sync()
             try transactions?.sync()
-            guard let snapshot else { return }
-            let file = try snapshot.fileSystem.open(snapshot.path, .createOrOpen)
-            try file.truncate(to: 0)
-            try file.write([BufferSlice(IOBuffer(copying: snapshot.bytes))], at: 0)
-            try file.sync(.data)
+            try snapshot?.write(sync: true)
         } catch {
             failure = error
             // Report the error now, even if this log is later left out of the checkpoint: the kernel reports
@@ -116,67 +127,21 @@ struct CheckpointPart {
 
     /// Whether the log is still open and has only been appended to since the round began.
     fileprivate var isCurrent: Bool { !log.isClosed && log.cutCount == cutCount }
-}
 
-extension PartitionLog {
-    /// Collects this log's recovery point and the files to sync before that point is checkpointed. Returns
-    /// nil if the log has never held a record, its directory is offline, a truncation is unfinished, or it is
-    /// leaving its lane.
-    fileprivate func beginCheckpoint() -> CheckpointPart? {
-        guard directory.failure == nil, pendingCreation == nil, fileWork.holdCount == 0, !isLeavingLane else {
-            return nil
+    /// Marks the indexes as synced and gives the producer snapshot its final name. Returns the offsets to
+    /// write to the checkpoint files.
+    fileprivate func apply() throws(LogError) -> RecoveryPoint {
+        if let failure { throw directory.writeFailed(failure) }
+        if let offsets { segment.openedOffsetIndex?.noteSynced(offsets) }
+        if let times { segment.openedTimeIndex?.noteSynced(times) }
+        if let transactions { segment.openedTransactionIndex?.noteSynced(transactions) }
+        if let snapshot {
+            try directory.writing { try log.snapshots.install(snapshot, in: log.place, log.segments) }
         }
-        // The inventory must not list files that a crash may still lose.
-        if commit.isBeingCreated { return nil }
-        // Finish an interrupted truncation first, if the disk has space again.
-        if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
-        if isUntouched {
-            return CheckpointPart(
-                log: self, directory: directory, recoveryPoint: nil, cutCount: cutCount,
-                segment: segments.active, offsets: nil,
-                times: nil, transactions: nil, snapshot: nil)
-        }
-        segments.active.extendDigests()
-        let point = nextRecoveryPoint
-        let isAtEnd = point == logEndOffset && producers.count > 0 && snapshotOffset != point
-        let snapshot =
-            isAtEnd
-            ? CheckpointPart.SnapshotDraft(
-                offset: point, bytes: ProducerSnapshotFile.encode(producers),
-                path: place.filePath(.producerSnapshot, point) + LogLayout.temporarySuffix,
-                fileSystem: place.fileSystem) : nil
-        return CheckpointPart(
-            log: self, directory: directory, recoveryPoint: point, cutCount: cutCount,
-            segment: segments.active,
-            offsets: segments.active.openedOffsetIndex?.unsynced,
-            times: segments.active.openedTimeIndex?.unsynced,
-            transactions: segments.active.openedTransactionIndex?.unsynced, snapshot: snapshot,
-            journalSequence: journalSequence)
-    }
-
-    /// Marks the indexes in `part` as synced and gives its producer snapshot its final name. Returns the
-    /// offsets to write to the checkpoint files.
-    fileprivate func applyCheckpointPart(_ part: CheckpointPart) throws(LogError) -> RecoveryPoint {
-        if let failure = part.failure { throw directory.writeFailed(failure) }
-        if let synced = part.offsets { part.segment.openedOffsetIndex?.noteSynced(synced) }
-        if let synced = part.times { part.segment.openedTimeIndex?.noteSynced(synced) }
-        if let synced = part.transactions { part.segment.openedTransactionIndex?.noteSynced(synced) }
-        if let snapshot = part.snapshot {
-            do { try installProducerSnapshot(snapshot) } catch { throw directory.writeFailed(error) }
-        }
-        try checkUsable()
-        if cutTarget != nil { try checkChangeable() }
+        try log.checkUsable()
+        if log.cutTarget != nil { try log.checkChangeable() }
         return RecoveryPoint(
-            recoveryPoint: part.recoveryPoint ?? logEndOffset, logStartOffset: logStartOffset)
-    }
-}
-
-extension PartitionLog {
-    private func installProducerSnapshot(_ snapshot: CheckpointPart.SnapshotDraft) throws(IOError) {
-        // A segment roll may have written a newer snapshot meanwhile.
-        guard snapshotOffset ?? Offset(-1) < snapshot.offset else { return snapshot.discard() }
-        try place.fileSystem.rename(snapshot.path, to: place.filePath(.producerSnapshot, snapshot.offset))
-        noteSnapshot(at: snapshot.offset)
+            recoveryPoint: recoveryPoint ?? log.logEndOffset, logStartOffset: log.logStartOffset)
     }
 }
 
@@ -185,7 +150,7 @@ extension LogManager {
     public func beginCheckpoint(of opened: OpenedDirectory? = nil) -> CheckpointRound {
         let chosen = logs.values.filter { opened == nil || $0.directory === opened?.directory }
         return CheckpointRound(
-            chosen.compactMap { $0.beginCheckpoint() }, opened.map { [$0] } ?? store.directories)
+            chosen.compactMap { CheckpointPart($0) }, opened.map { [$0] } ?? store.directories)
     }
 
     /// Records each log's recovery point in memory, for the next write of the checkpoint files. Call it after
@@ -218,7 +183,7 @@ extension LogManager {
             // Skip a log that was first changed after this checkpoint began: its files were not synced.
             if part.recoveryPoint == nil && !part.log.isUntouched { continue }
             do throws(LogError) {
-                let point = try part.log.applyCheckpointPart(part)
+                let point = try part.apply()
                 guard part.recoveryPoint != nil, part.log.hasUnwrittenEpochs(below: point.recoveryPoint)
                 else {
                     record(point, of: part, in: round)

@@ -1,5 +1,5 @@
 internal import Base
-public import RecordFormat
+internal import RecordFormat
 
 /// A pending write of a log start offset to its checkpoint file. DeleteRecords must wait for this write
 /// before it responds, or a crash would bring the deleted records back.
@@ -31,35 +31,10 @@ extension LogManager {
 
     /// The same for `offset`, to which the log start offset is about to advance.
     func noteLogStart(of log: PartitionLog, at offset: Offset) -> LogStartWrite? {
-        guard offset > log.checkpointedLogStartOffset, let checkpoints = checkpoints(of: log) else {
+        guard offset > log.checkpointed.logStartOffset, let checkpoints = checkpoints(of: log) else {
             return nil
         }
-        log.notedLogStartOffset = max(log.notedLogStartOffset, offset)
-        return LogStartWrite(
-            checkpoints, checkpoints.noteLogStart(of: log.partition, at: log.notedLogStartOffset),
-            in: log.directory.path)
-    }
-}
-
-extension PartitionLog {
-    /// The log start offset that a follower tells its leader, which then responds to DeleteRecords.
-    public var confirmedLogStartOffset: Offset { min(logStartBeforeWrite ?? logStartOffset, logStartOffset) }
-
-    /// Advances the log start offset, and writes it as file work. It does nothing during an earlier write.
-    /// The observer hears of the write's end.
-    public func advanceLogStartDurably(to offset: Offset) throws(LogError) {
-        let before = logStartOffset
-        guard offset > before, logStartBeforeWrite == nil else { return }
-        try advanceLogStart(to: offset)
-        // The controller stores where a tiered partition starts.
-        guard !isTiered, let write = (recoveryPointKeeper as? LogManager)?.noteLogStart(of: self) else {
-            return
-        }
-        logStartBeforeWrite = before
-        // On a full disk the offset is confirmed all the same, because the deletion is what frees space.
-        try startFileWork("log start offset", { _ in try write.write() }) { [self] _ in
-            logStartBeforeWrite = nil
-            afterFileWork { [self] in if !isClosed { observer?.logAdvanced(self) } }
-        }
+        let number = checkpoints.noteLogStart(of: log.partition, at: log.checkpointed.noteLogStart(offset))
+        return LogStartWrite(checkpoints, number, in: log.directory.path)
     }
 }

@@ -2,119 +2,7 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// The offsets of a log that a checkpoint stores. Recovery does not scan below `recoveryPoint`.
-public struct RecoveryPoint: Sendable, Equatable {
-    public let recoveryPoint: Offset
-    public let logStartOffset: Offset
-}
-
 extension PartitionLog {
-    // MARK: Producer state
-
-    /// Writes a snapshot of the producer state at `offset`, which must be the log end offset. Pass `sync`
-    /// only if a checkpoint will rely on the snapshot. Otherwise recovery detects a partly written one and
-    /// replays the log.
-    func writeProducerSnapshot(at offset: Offset, sync: Bool) throws(IOError) {
-        guard snapshotOffset != offset else { return }
-        invariant(
-            producers.mapEndOffset <= offset,
-            "the producer state ends at \(producers.mapEndOffset), the log at \(offset)")
-        let bytes = ProducerSnapshotFile.encode(producers)
-        let path = place.filePath(.producerSnapshot, offset)
-        let file = try place.fileSystem.open(path, .createOrOpen)
-        try file.truncate(to: 0)
-        try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
-        if sync { try file.sync(.data) }
-        noteSnapshot(at: offset)
-    }
-
-    /// Syncs the first producer snapshot from `offset` on, as file work. A roll does not sync its snapshot,
-    /// so without the earlier segments a power loss would let a producer's retry append its batch again.
-    /// - Parameter then: called after a failure too.
-    func syncProducerState(from offset: Offset, then: @escaping () -> Void) throws(LogError) {
-        guard producers.count > 0 else { return then() }
-        if snapshotOffset ?? .zero < offset, cutTarget == nil, writtenEndOffset == logEndOffset {
-            // An earlier power loss has taken the roll's snapshot.
-            do { try writeProducerSnapshot(at: logEndOffset, sync: false) } catch {
-                _ = directory.writeFailed(error)
-            }
-        }
-        let work = { @Sendable (place: LogPlace) in
-            let later = try place.snapshotOffsets().filter { $0 >= offset }.sorted(by: <)
-            guard let first = try later.first(where: { try place.readSnapshot(at: $0) != nil }) else {
-                return
-            }
-            try place.fileSystem.open(place.filePath(.producerSnapshot, first), .readWrite).sync(.data)
-            try place.openDirectory().sync()
-        }
-        try startFileWork("producer snapshot", work) { _ in then() }
-    }
-
-    /// Records that a producer snapshot was written at `offset`. Marks the previous snapshot for removal, so
-    /// that snapshots do not pile up. A snapshot at a segment's base offset is kept, because truncations need
-    /// it.
-    func noteSnapshot(at offset: Offset) {
-        if let old = snapshotOffset, old < offset, let index = segments.floorIndex(old),
-            segments[index].baseOffset != old
-        {
-            supersededSnapshots.append(old)
-        }
-        snapshotOffset = offset
-    }
-
-    /// Starts removing the producer snapshots that `noteSnapshot` has marked.
-    func removeSupersededSnapshots() throws(LogError) {
-        let offsets = supersededSnapshots
-        if offsets.isEmpty { return }
-        supersededSnapshots = []
-        let work = { @Sendable (place: LogPlace) in
-            for offset in offsets {
-                try SegmentSwap.removeIfPresent(place.filePath(.producerSnapshot, offset), place.fileSystem)
-            }
-        }
-        try startFileWork("old producer snapshots", work) { [self] error in
-            if error != nil { supersededSnapshots += offsets }
-        }
-    }
-
-    /// Stops relying on the producer snapshots above `offset`, which are about to be removed.
-    func forgetSnapshots(above offset: Offset) {
-        supersededSnapshots.removeAll { $0 > offset }
-        if let newest = snapshotOffset, newest > offset { snapshotOffset = nil }
-    }
-
-    /// Derives the producer state at `endOffset` from the newest usable snapshot and the batches after it.
-    func rebuildProducers(upTo endOffset: Offset) throws(LogError) {
-        let builder = ProducerStateBuilder(
-            place: place, context: lane.scanContext, configuration: configuration, logger: logger)
-        // Replay from the log start offset on disk if that is lower than the one in memory. After a crash the
-        // log starts there again, and a snapshot of the state built here must then cover those records too.
-        let built = try builder.build(
-            segments: segments, logStartOffset: min(logStartOffset, checkpointedLogStartOffset),
-            endOffset: endOffset)
-        producers = built.producers
-        integrity.leftovers.doubt(from: built.doubtfulOffset)
-        if let (limit, offset) = forgottenProducers { producers.forget(below: limit, before: offset) }
-        snapshotOffset = built.snapshotOffset
-        producers.onHighWatermarkUpdated(highWatermark)
-    }
-
-    /// Forgets producers that have been silent for longer than `producer.id.expiration.ms`.
-    public func removeExpiredProducers() { producers.removeExpired(now: lane.now) }
-
-    /// Starts verifying with the transaction coordinator that the producer may open a transaction in this log
-    /// (KIP-890). Returns the token to append the batch with; nil if the transaction is already open.
-    public func beginVerification(
-        of producerID: ProducerID, epoch: ProducerEpoch, sequence: SequenceNumber, supportsEpochBump: Bool
-    ) -> TransactionVerification? {
-        producers.beginVerification(
-            producerID: producerID, producerEpoch: epoch, sequence: sequence,
-            supportsEpochBump: supportsEpochBump, now: lane.now)
-    }
-
-    /// The state of the log's producers, for DescribeProducers.
-    public var producerEntries: [ProducerEntry] { producers.entries }
-
     // MARK: Leader epochs
 
     /// Records that leader epoch `epoch` starts at `startOffset`, by default the log end offset. The epoch
@@ -138,7 +26,41 @@ extension PartitionLog {
         return known == .none ? nil : (known, max(endOffset, logStartOffset))
     }
 
+    func writeLeaderEpochs() throws(LogError) {
+        try directory.writing {
+            try leaderEpochs.write(
+                to: LogLayout.path(place.path, LogLayout.leaderEpochCheckpoint), place.fileSystem)
+        }
+    }
+
+    /// Starts replacing the leader epoch file with the present epochs.
+    func startWritingLeaderEpochs(then: @escaping (LogError?) -> Void = { _ in }) throws(LogError) {
+        let epochs = leaderEpochs
+        try startFileWork("leader epochs", { try $0.write(epochs) }) { [self] error in
+            if error == nil { leaderEpochs.noteWritten(epochs) }
+            then(error)
+        }
+    }
+
     // MARK: Checkpoints
+
+    /// The recovery point in the checkpoint file is at least this offset.
+    public var checkpointedRecoveryPoint: Offset { checkpointed.recoveryPoint }
+
+    /// Tells the log that `point` is durably checkpointed, so that it can drop older epochs and snapshots.
+    public func noteCheckpointed(_ point: RecoveryPoint) throws(LogError) {
+        checkpointed.noteWritten(point)
+        // Drop the leader epochs below the log start offset now that this offset is on disk. Before that, a
+        // crash would have restored the old log start offset, whose epochs are still needed.
+        if leaderEpochs.truncateFromStart(point.logStartOffset) { try startWritingLeaderEpochs() }
+        try removeSupersededSnapshots()
+    }
+
+    func writeLogStart(_ offset: Offset) throws(LogError) {
+        guard let recoveryPointKeeper else { return }
+        try recoveryPointKeeper.writeLogStart(of: self, at: offset)
+        checkpointed.noteWritten(logStart: offset)
+    }
 
     /// The offset that may be checkpointed once the journal has retired the entries below it. It does not
     /// advance during the syncs of a roll, because a checkpoint syncs only the active segment's indexes.
@@ -160,7 +82,7 @@ extension PartitionLog {
         let recoveryPoint = nextRecoveryPoint
         try awaitRetirement(through: journalSequence)
         if hasUnwrittenEpochs(below: recoveryPoint) { try writeLeaderEpochs() }
-        do {
+        try directory.writing {
             let active = segments.active
             active.extendDigests()
             try active.transactionIndex.sync()
@@ -169,8 +91,6 @@ extension PartitionLog {
             if recoveryPoint == logEndOffset, producers.count > 0 {
                 try writeProducerSnapshot(at: recoveryPoint, sync: true)
             }
-        } catch {
-            throw directory.writeFailed(error)
         }
         return RecoveryPoint(recoveryPoint: recoveryPoint, logStartOffset: logStartOffset)
     }
@@ -179,81 +99,5 @@ extension PartitionLog {
     /// not scan the batches below that offset, so it would not find their epochs.
     func hasUnwrittenEpochs(below recoveryPoint: Offset) -> Bool {
         leaderEpochs.unwrittenFrom ?? recoveryPoint < recoveryPoint
-    }
-
-    /// Ends the use of the log: everything appended is made durable, files are trimmed and closed. A log
-    /// closed in this way opens without recovery.
-    public func close() throws(LogError) -> RecoveryPoint {
-        cancelCleaning()
-        finishFileWork()
-        if pendingCreation != nil || isUntouched && !leaderEpochs.isDirty {
-            try checkUsable()
-            let point = RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
-            endUse()
-            return point
-        }
-        try checkChangeable()
-        try drainAndSync()
-        if leaderEpochs.isDirty { try writeLeaderEpochs() }
-        do {
-            let active = segments.active
-            let names = try place.openDirectory()
-            try active.trim()
-            try active.file().sync(.full)
-            commit.noteSynced()
-            try active.sealIndexes()
-            try writeProducerSnapshot(at: logEndOffset, sync: true)
-            try names.sync()
-        } catch {
-            throw directory.writeFailed(error)
-        }
-        let point = RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
-        endUse()
-        return point
-    }
-
-    /// Closes the log without writing anything, because its directory has failed or is about to be deleted.
-    /// Pending appends are dropped without notifying the observer.
-    public func abandon() {
-        cancelCleaning()
-        endUse()
-    }
-
-    private func endUse() {
-        isClosed = true
-        commit.abandon()
-        lane.forget(self)
-        for segment in segments.all { segment.releaseFiles() }
-    }
-
-    /// Closes the descriptors and mappings of segments that are not read any more.
-    func releaseUnusedFiles() {
-        // A compacted segment cannot be opened again by its name until its swap has ended.
-        if hasFileWork { return }
-        for segment in segments.all { segment.releaseUnused() }
-    }
-
-    /// Replaces the log's settings; they apply to later operations.
-    public func updateConfiguration(_ configuration: LogConfiguration) {
-        self.configuration = configuration
-        producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
-        followRemoteTier()
-    }
-}
-
-extension LogPlace {
-    /// Durably removes the producer snapshots above `offset`.
-    func removeSnapshots(above offset: Offset) throws(IOError) {
-        let names = try openDirectory()
-        var removed = false
-        for entry in try fileSystem.contents(ofDirectory: path) {
-            guard let name = LogLayout.parse(fileName: entry.name), name.kind == .producerSnapshot,
-                name.baseOffset > offset
-            else { continue }
-            try SegmentSwap.removeIfPresent(LogLayout.path(path, entry.name), fileSystem)
-            removed = true
-        }
-        // Sync the removal: these offsets will be reused, so a crash must not bring the old snapshots back.
-        if removed { try names.sync() }
     }
 }

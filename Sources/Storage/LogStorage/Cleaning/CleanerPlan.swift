@@ -98,6 +98,52 @@ public struct CleanedGroup: Sendable {
     var digests: IndexDigests?
     /// Whether the segment restores batches, so that the producer snapshots stay valid.
     var isRepair = false
+
+    /// Opens all `.cleaned` files of a compacted segment, so that it can be read while they are renamed.
+    func open(in place: LogPlace) throws(IOError) -> LogSegment {
+        let (base, fileSystem) = (baseOffset, place.fileSystem)
+        func path(_ kind: LogFileKind) -> String { place.filePath(kind, base, suffix: .cleaned) }
+        let segment = LogSegment(
+            baseOffset: base, place: place, byteCount: byteCount, isSealed: true,
+            createdMilliseconds: sources.map(\.createdMilliseconds).max() ?? 0)
+        segment.knownLargestTimestamp = largestTimestamp
+        segment.health.digests = digests
+        segment.openedFile = try fileSystem.open(path(.log), .read)
+        segment.openedOffsetIndex = try .openSealed(at: path(.offsetIndex), baseOffset: base, fileSystem)
+        segment.openedTimeIndex = try .openSealed(at: path(.timeIndex), baseOffset: base, fileSystem)
+        let transactions = TransactionIndex.openSealed(
+            at: path(.transactionIndex), baseOffset: base, fileSystem)
+        _ = try transactions.entryCount()
+        segment.openedTransactionIndex = transactions
+        return segment
+    }
+
+    /// The range in `segments` of the segments that this one replaces. Nil if they have changed.
+    func range(in segments: SegmentList) -> Range<Int>? {
+        guard let first = segments.floorIndex(baseOffset), first + sources.count < segments.count
+        else { return nil }
+        for (index, source) in sources.enumerated() {
+            let segment = segments[first + index]
+            guard segment.baseOffset == source.baseOffset, segment.byteCount == source.byteCount,
+                segment.isSealed,
+                segments[first + index + 1].baseOffset == source.nextBaseOffset
+            else { return nil }
+        }
+        return first..<first + sources.count
+    }
+
+    /// Whether all `.cleaned` files of the new segment exist. Checked before the first of them is renamed.
+    func isWhole(in place: LogPlace) throws(LogError) -> Bool {
+        do {
+            for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
+                let path = place.filePath(kind, baseOffset, suffix: .cleaned)
+                guard try place.fileSystem.attributes(of: path) != nil else { return false }
+            }
+            return true
+        } catch {
+            throw LogError(reading: error)
+        }
+    }
 }
 
 /// The statistics of a finished compaction round.

@@ -12,57 +12,39 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-extension PartitionLog {
-    /// Whether compaction may now remove expired tombstones and transaction markers.
-    var mayPurge: Bool { observer?.defersPurging != true }
+/// The compaction state of one log.
+struct CleaningState {
+    /// The offset up to which the log is compacted: below it, no key occurs twice.
+    private(set) var firstDirtyOffset = Offset.zero
+    /// The cancellation flag of the running compaction round; nil if none is running.
+    private(set) var cancellation: CleaningCancellation?
+    /// The error that has stopped compaction of this log until the next restart.
+    private(set) var uncleanableReason: String?
 
-    /// Sets `purgedEndOffset` and starts writing it to its file. The next change of the log waits for that.
-    func setPurgedEndOffset(_ offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)
-    {
-        guard offset != purgedEndOffset else { return }
-        // A job that fails puts the earlier value back, so only one at a time may change it.
-        finishFileWork()
-        let previous = purgedEndOffset
-        purgedEndOffset = offset
-        let work = { @Sendable (place: LogPlace) in try place.write(purgedEndOffset: offset) }
-        try startFileWork("purged end offset", holdsChanges: true, work) { [self] error in
-            if error != nil { purgedEndOffset = previous }
-            then(error)
-        }
+    mutating func restore(_ offset: Offset) { firstDirtyOffset = offset }
+
+    mutating func noteCleaned(upTo offset: Offset) { firstDirtyOffset = max(firstDirtyOffset, offset) }
+
+    /// Lowers `firstDirtyOffset` after a truncation, because the offsets are reused for uncompacted records.
+    mutating func noteTruncation(to offset: Offset) { firstDirtyOffset = min(firstDirtyOffset, offset) }
+
+    mutating func beginRound() -> CleaningCancellation {
+        let made = CleaningCancellation()
+        cancellation = made
+        return made
     }
 
-    /// Lowers `purgedEndOffset` (below which compaction may have removed tombstones) to at most the log end
-    /// offset. Needed when the next records may come from another leader: after an unclean election, the
-    /// offsets above the log end can hold different records.
-    public func limitPurgedEndOffset() throws(LogError) {
-        guard purgedEndOffset > logEndOffset else { return }
-        // Wait for the disk: the caller takes the partition offline, or retries, if the write fails.
-        finishFileWork()
-        var failure: LogError?
-        try setPurgedEndOffset(min(purgedEndOffset, logEndOffset)) { failure = $0 }
-        finishFileWork()
-        if let failure { throw failure }
+    /// - Returns: false if the round of `plan` is not the running one.
+    mutating func endRound(of plan: CleanerPlan, because error: CleaningError? = nil) -> Bool {
+        guard cancellation === plan.cancellation else { return false }
+        cancellation = nil
+        if case .cancelled = error { return true }
+        if let error, !error.isPassing { uncleanableReason = "\(error)" }
+        return true
     }
 
-    /// Raises `purgedEndOffset` before a follower appends batches that have offset gaps below `gapEnd`. The
-    /// follower cannot tell what the leader's compaction removed in the gaps, so it assumes that tombstones
-    /// were removed. The offset is raised at least to the leader's high watermark, so that later gaps need no
-    /// further file write.
-    /// - Throws: `awaitsFileWork` if the batches have to wait for the disk.
-    func inheritPurge(gapEnd: Offset, leaderHighWatermark: Offset) throws(LogError) {
-        guard gapEnd > purgedEndOffset, configuration.cleanupPolicy.contains(.compact) else { return }
-        if !hasFileWork { try setPurgedEndOffset(max(gapEnd, leaderHighWatermark)) }
-        if hasFileWork { throw .awaitsFileWork(path: path) }
-    }
-}
-
-extension LogPlace {
-    /// Replaces the file of the purged end offset, durably.
-    func write(purgedEndOffset offset: Offset) throws(StateFileError) {
-        try AtomicFile.replace(
-            LogLayout.path(path, LogLayout.purgedOffsetFile), with: NumberFile.encode(offset.rawValue),
-            fileSystem)
-    }
+    mutating func cancelRound() { cancellation.take()?.cancel() }
+    mutating func noteRepaired() { uncleanableReason = nil }
 }
 
 extension LogRecovery {

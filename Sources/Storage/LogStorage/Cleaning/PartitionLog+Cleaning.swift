@@ -2,23 +2,6 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// The compaction state of one log.
-struct CleaningState {
-    /// The offset up to which the log is compacted: below it, no key occurs twice.
-    private(set) var firstDirtyOffset = Offset.zero
-    /// The cancellation flag of the running compaction round; nil if none is running.
-    var cancellation: CleaningCancellation?
-    /// The error that has stopped compaction of this log until the next restart.
-    var uncleanableReason: String?
-
-    mutating func restore(_ offset: Offset) { firstDirtyOffset = offset }
-
-    mutating func noteCleaned(upTo offset: Offset) { firstDirtyOffset = max(firstDirtyOffset, offset) }
-
-    /// Lowers `firstDirtyOffset` after a truncation, because the offsets are reused for uncompacted records.
-    mutating func noteTruncation(to offset: Offset) { firstDirtyOffset = min(firstDirtyOffset, offset) }
-}
-
 // Compaction of a log. The lane (thread) that owns the log plans a round, and a background thread writes the
 // compacted segments (`CleaningRound`). The lane then swaps them in, one at a time. A swap is rejected if the
 // segments to replace have changed since the plan was made.
@@ -68,8 +51,8 @@ extension PartitionLog {
                 byteCount: segment.byteCount, isDamaged: segment.health.isDamaged || segment.health.isSuspect)
             if facts.nextBaseOffset > firstDirty {
                 do {
-                    if asksNewest { facts.newestMilliseconds = try newestMilliseconds(of: segment) }
-                    if asksOldest { facts.oldestMilliseconds = try oldestMilliseconds(of: segment) }
+                    if asksNewest { facts.newestMilliseconds = try segment.newestMilliseconds() }
+                    if asksOldest { facts.oldestMilliseconds = try segment.oldestMilliseconds() }
                 } catch {
                     throw LogError(reading: error)
                 }
@@ -80,11 +63,6 @@ extension PartitionLog {
         return Cleanability(
             known, firstDirtyOffset: firstDirty, bound: min(lastStableOffset, recoveryPoint), now: lane.now,
             configuration: configuration)
-    }
-
-    private func oldestMilliseconds(of segment: LogSegment) throws -> Int64? {
-        if segment.firstTimestamp == nil { try segment.loadFirstTimestamp() }
-        return segment.firstTimestamp?.rawValue
     }
 
     /// Begins a compaction round over the segments that `cleanability` covers, and returns its inputs. The
@@ -110,12 +88,11 @@ extension PartitionLog {
             active[entry.producerID] = ActiveProducer(
                 lastDataOffset: entry.lastBatch?.lastOffset, producerEpoch: entry.producerEpoch)
         }
-        let cancellation = CleaningCancellation()
-        cleaning.cancellation = cancellation
+        let cancellation = cleaning.beginRound()
         return CleanerPlan(
             partition: partition, cleanability: cleanability, directory: directory, path: place.path,
             configuration: configuration, sources: sources,
-            deletedEndOffset: min(checkpointedLogStartOffset, logStartOffset), abortedTransactions: aborted,
+            deletedEndOffset: min(checkpointed.logStartOffset, logStartOffset), abortedTransactions: aborted,
             producers: active,
             now: lane.now, mayPurge: mayPurge, highWatermark: highWatermark, cancellation: cancellation)
     }
@@ -157,7 +134,9 @@ extension PartitionLog {
     ) throws(LogError) -> Bool {
         finishFileWork()
         try checkUsable()
-        guard let range = range(of: group, plan), group.purgedEndOffset == nil || mayPurge, try isWhole(group)
+        guard cleaning.cancellation === plan.cancellation, !plan.cancellation.isCancelled,
+            place.path == plan.path, let range = group.range(in: segments),
+            group.purgedEndOffset == nil || mayPurge, try group.isWhole(in: place)
         else {
             try discard(group, of: plan)
             return false
@@ -166,7 +145,8 @@ extension PartitionLog {
         let swap: Swap
         do {
             swap = Swap(
-                group: group, range: range, segment: try openCleaned(group), names: try place.openDirectory())
+                group: group, range: range, segment: try group.open(in: place),
+                names: try place.openDirectory())
         } catch {
             try discard(group, of: plan)
             throw LogError(reading: error)
@@ -186,32 +166,13 @@ extension PartitionLog {
         try startFileWork("compaction", { _ in CleanedSegmentWriter.discard(baseOffset, plan) }) { _ in }
     }
 
-    /// Opens all `.cleaned` files of a compacted segment, so that it can be read while they are renamed.
-    private func openCleaned(_ group: CleanedGroup) throws(IOError) -> LogSegment {
-        let (base, fileSystem) = (group.baseOffset, place.fileSystem)
-        func path(_ kind: LogFileKind) -> String { place.filePath(kind, base, suffix: .cleaned) }
-        let segment = LogSegment(
-            baseOffset: base, place: place, byteCount: group.byteCount, isSealed: true,
-            createdMilliseconds: group.sources.map(\.createdMilliseconds).max() ?? 0)
-        segment.knownLargestTimestamp = group.largestTimestamp
-        segment.health.digests = group.digests
-        segment.openedFile = try fileSystem.open(path(.log), .read)
-        segment.openedOffsetIndex = try .openSealed(at: path(.offsetIndex), baseOffset: base, fileSystem)
-        segment.openedTimeIndex = try .openSealed(at: path(.timeIndex), baseOffset: base, fileSystem)
-        let transactions = TransactionIndex.openSealed(
-            at: path(.transactionIndex), baseOffset: base, fileSystem)
-        _ = try transactions.entryCount()
-        segment.openedTransactionIndex = transactions
-        return segment
-    }
-
     /// Starts the first job of a swap, which leaves the old segments as they are.
     private func decide(_ swap: Swap, then: @escaping (LogError?) -> Void) throws(LogError) {
         let (group, names) = (swap.group, swap.names)
         // The job removes the producer snapshots below the segment's end.
-        cutCount += 1
-        if let snapshotOffset, snapshotOffset < group.nextBaseOffset, !group.isRepair {
-            self.snapshotOffset = nil
+        truncations.invalidateCheckpoints()
+        if let newest = snapshots.newestOffset, newest < group.nextBaseOffset, !group.isRepair {
+            snapshots.forgetNewest()
         }
         let purged = Locked(purgedEndOffset)
         let work = { @Sendable (place: LogPlace) in try SegmentSwap.commit(group, in: place, names, purged) }
@@ -247,40 +208,9 @@ extension PartitionLog {
         }
     }
 
-    /// The range in `segments` of the segments that the compacted segment `group` replaces. Nil if they have
-    /// changed or compaction was cancelled.
-    private func range(of group: CleanedGroup, _ plan: CleanerPlan) -> Range<Int>? {
-        guard cleaning.cancellation === plan.cancellation, !plan.cancellation.isCancelled,
-            place.path == plan.path,
-            let first = segments.floorIndex(group.baseOffset), first + group.sources.count < segments.count
-        else { return nil }
-        for (index, source) in group.sources.enumerated() {
-            let segment = segments[first + index]
-            guard segment.baseOffset == source.baseOffset, segment.byteCount == source.byteCount,
-                segment.isSealed,
-                segments[first + index + 1].baseOffset == source.nextBaseOffset
-            else { return nil }
-        }
-        return first..<first + group.sources.count
-    }
-
-    /// Whether all `.cleaned` files of the new segment exist. Checked before the first of them is renamed.
-    private func isWhole(_ group: CleanedGroup) throws(LogError) -> Bool {
-        do {
-            for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
-                let path = place.filePath(kind, group.baseOffset, suffix: .cleaned)
-                guard try place.fileSystem.attributes(of: path) != nil else { return false }
-            }
-            return true
-        } catch {
-            throw LogError(reading: error)
-        }
-    }
-
     /// Ends a compaction round after all its new segments were swapped in, and advances `firstDirtyOffset`.
     public func finishCleaning(_ plan: CleanerPlan, _ summary: CleaningSummary) {
-        guard cleaning.cancellation === plan.cancellation else { return }
-        cleaning.cancellation = nil
+        guard cleaning.endRound(of: plan) else { return }
         cleaning.noteCleaned(upTo: summary.endOffset)
         logger.log(
             .info, "log compacted",
@@ -297,11 +227,9 @@ extension PartitionLog {
     /// Ends a compaction round that failed or was cancelled. Segments that were already swapped in stay; a
     /// later round compacts the rest.
     public func endCleaning(_ plan: CleanerPlan, because error: CleaningError) {
-        guard cleaning.cancellation === plan.cancellation else { return }
-        cleaning.cancellation = nil
+        guard cleaning.endRound(of: plan, because: error) else { return }
         if case .cancelled = error { return }
         if case .log(let cause) = error { suspect(cause) }
-        if !error.isPassing { cleaning.uncleanableReason = "\(error)" }
         logger.log(
             error.isPassing ? .warn : .error,
             error.isPassing
@@ -311,8 +239,49 @@ extension PartitionLog {
 
     /// Cancels the running compaction. Its thread stops soon, and its unfinished segments are never swapped
     /// in.
-    func cancelCleaning() {
-        cleaning.cancellation?.cancel()
-        cleaning.cancellation = nil
+    func cancelCleaning() { cleaning.cancelRound() }
+
+    // MARK: Purging; see CleaningState.swift
+
+    /// Whether compaction may now remove expired tombstones and transaction markers.
+    var mayPurge: Bool { observer?.defersPurging != true }
+
+    /// Sets `purgedEndOffset` and starts writing it to its file. The next change of the log waits for that.
+    func setPurgedEndOffset(_ offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)
+    {
+        guard offset != purgedEndOffset else { return }
+        // A job that fails puts the earlier value back, so only one at a time may change it.
+        finishFileWork()
+        let previous = purgedEndOffset
+        purgedEndOffset = offset
+        let work = { @Sendable (place: LogPlace) in try place.write(purgedEndOffset: offset) }
+        try startFileWork("purged end offset", holdsChanges: true, work) { [self] error in
+            if error != nil { purgedEndOffset = previous }
+            then(error)
+        }
+    }
+
+    /// Lowers `purgedEndOffset` (below which compaction may have removed tombstones) to at most the log end
+    /// offset. Needed when the next records may come from another leader: after an unclean election, the
+    /// offsets above the log end can hold different records.
+    public func limitPurgedEndOffset() throws(LogError) {
+        guard purgedEndOffset > logEndOffset else { return }
+        // Wait for the disk: the caller takes the partition offline, or retries, if the write fails.
+        finishFileWork()
+        var failure: LogError?
+        try setPurgedEndOffset(min(purgedEndOffset, logEndOffset)) { failure = $0 }
+        finishFileWork()
+        if let failure { throw failure }
+    }
+
+    /// Raises `purgedEndOffset` before a follower appends batches that have offset gaps below `gapEnd`. The
+    /// follower cannot tell what the leader's compaction removed in the gaps, so it assumes that tombstones
+    /// were removed. The offset is raised at least to the leader's high watermark, so that later gaps need no
+    /// further file write.
+    /// - Throws: `awaitsFileWork` if the batches have to wait for the disk.
+    func inheritPurge(gapEnd: Offset, leaderHighWatermark: Offset) throws(LogError) {
+        guard gapEnd > purgedEndOffset, configuration.cleanupPolicy.contains(.compact) else { return }
+        if !hasFileWork { try setPurgedEndOffset(max(gapEnd, leaderHighWatermark)) }
+        if hasFileWork { throw .awaitsFileWork(path: path) }
     }
 }

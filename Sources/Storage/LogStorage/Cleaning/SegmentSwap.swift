@@ -31,7 +31,7 @@ enum SegmentSwap {
             }
             // An older snapshot could list a transaction as open although compaction has removed its marker.
             // The first sync of the swap makes the removal durable.
-            if !group.isRepair { try removeSnapshots(below: group.nextBaseOffset, keeping: nil, in: place) }
+            if !group.isRepair { try place.removeSnapshots { $0 < group.nextBaseOffset } }
         } catch {
             withdraw(group.baseOffset, in: place)
             throw error
@@ -99,19 +99,6 @@ enum SegmentSwap {
         try place.fileSystem.rename(
             place.filePath(.log, baseOffset, suffix: .swap), to: place.filePath(.log, baseOffset))
         try names.sync()
-    }
-
-    /// Removes the producer snapshots below `offset`, except `newest`, because recovery can no longer use
-    /// them.
-    static func removeSnapshots(below offset: Offset, keeping newest: Offset?, in place: LogPlace)
-        throws(IOError)
-    {
-        for entry in try place.fileSystem.contents(ofDirectory: place.path) {
-            guard let name = LogLayout.parse(fileName: entry.name), name.kind == .producerSnapshot,
-                name.baseOffset < offset, name.baseOffset != newest
-            else { continue }
-            try removeIfPresent(LogLayout.path(place.path, entry.name), place.fileSystem)
-        }
     }
 
     static func removeIfPresent(_ path: String, _ fileSystem: any FileSystem) throws(IOError) {

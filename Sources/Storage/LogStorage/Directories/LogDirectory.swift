@@ -209,6 +209,11 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
+    /// Runs `body`, and handles its error as a failed write.
+    func writing<Value>(_ body: () throws -> Value) throws(LogError) -> Value {
+        do { return try body() } catch { throw writeFailed(error) }
+    }
+
     // MARK: Directories of logs
 
     /// Creates a partition directory. It is not durable until this log directory is synced.

@@ -26,13 +26,24 @@ final class LogPlace {
     /// Renames the directory, durably.
     func move(to target: String) throws(LogError) {
         try directory.checkOnline()
-        do {
+        try directory.writing {
             let names = try fileSystem.openDirectory(directory.path)
             try fileSystem.rename(path, to: target)
             path = target
             try names.sync()
-        } catch {
-            throw directory.writeFailed(error)
         }
+    }
+
+    /// Replaces the log's leader epoch file, durably.
+    func write(_ epochs: LeaderEpochCache) throws(StateFileError) {
+        var epochs = epochs
+        try epochs.write(to: LogLayout.path(path, LogLayout.leaderEpochCheckpoint), fileSystem)
+    }
+
+    /// Replaces the file of the purged end offset, durably.
+    func write(purgedEndOffset offset: Offset) throws(StateFileError) {
+        try AtomicFile.replace(
+            LogLayout.path(path, LogLayout.purgedOffsetFile), with: NumberFile.encode(offset.rawValue),
+            fileSystem)
     }
 }

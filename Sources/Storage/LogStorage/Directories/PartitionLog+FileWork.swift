@@ -6,9 +6,23 @@ internal import SystemIO
 struct FileWorkState {
     /// The worker of the log's `LogManager`. A log without one does its file work at once.
     var worker: FileWorker?
-    fileprivate(set) var jobCount = 0
+    private var jobCount = 0
     /// How many of the jobs have to end before the next change of the log.
-    fileprivate(set) var holdCount = 0
+    private var holdCount = 0
+    /// The checkpoint rounds and the steps of `afterFileWork` that will use the log in a later turn.
+    private var stepCount = 0
+
+    var hasJobs: Bool { jobCount > 0 }
+    var holdsChanges: Bool { holdCount > 0 }
+    var isIdle: Bool { jobCount == 0 && stepCount == 0 }
+
+    mutating func beginStep() { stepCount += 1 }
+    mutating func endStep() { stepCount -= 1 }
+
+    fileprivate mutating func countJobs(_ change: Int, holdsChanges: Bool) {
+        jobCount += change
+        if holdsChanges { holdCount += change }
+    }
 }
 
 // Retention, checkpoints, compaction and truncation change a log's state on the lane, and leave the renames,
@@ -18,7 +32,7 @@ extension PartitionLog {
     /// Whether the log's file work may still be running when the call that started it returns.
     public var worksInBackground: Bool { fileWork.worker?.submit != nil }
 
-    var hasFileWork: Bool { fileWork.jobCount > 0 }
+    var hasFileWork: Bool { fileWork.hasJobs }
 
     /// Starts a job on the log's files; see `FileWorker.start`.
     ///
@@ -31,12 +45,10 @@ extension PartitionLog {
     ) throws(LogError) {
         let (directory, path) = (directory, place.path)
         let job = { @Sendable in try work(LogPlace(directory: directory, path: path)) }
-        fileWork.jobCount += 1
-        if holdsChanges { fileWork.holdCount += 1 }
+        fileWork.countJobs(1, holdsChanges: holdsChanges)
         let worker = fileWork.worker ?? FileWorker()
         try worker.start("\(purpose) of \(partition)", in: directory, for: self, job) { [self] error in
-            fileWork.jobCount -= 1
-            if holdsChanges { fileWork.holdCount -= 1 }
+            fileWork.countJobs(-1, holdsChanges: holdsChanges)
             then(error)
         }
     }
@@ -50,27 +62,10 @@ extension PartitionLog {
     /// directory uses for such a step. The log may be closed by then.
     public func afterFileWork(_ step: @escaping () -> Void) {
         guard let worker = fileWork.worker else { return step() }
-        pendingStepCount += 1
+        fileWork.beginStep()
         worker.later(in: directory) { [self] in
-            pendingStepCount -= 1
+            fileWork.endStep()
             if hasFileWork { afterFileWork(step) } else { step() }
         }
-    }
-
-    /// Starts replacing the leader epoch file with the present epochs.
-    func startWritingLeaderEpochs(then: @escaping (LogError?) -> Void = { _ in }) throws(LogError) {
-        let epochs = leaderEpochs
-        try startFileWork("leader epochs", { try $0.write(epochs) }) { [self] error in
-            if error == nil { leaderEpochs.noteWritten(epochs) }
-            then(error)
-        }
-    }
-}
-
-extension LogPlace {
-    /// Replaces the log's leader epoch file, durably.
-    func write(_ epochs: LeaderEpochCache) throws(StateFileError) {
-        var epochs = epochs
-        try epochs.write(to: LogLayout.path(path, LogLayout.leaderEpochCheckpoint), fileSystem)
     }
 }

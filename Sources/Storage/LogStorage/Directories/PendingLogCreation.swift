@@ -34,36 +34,21 @@ struct PendingLogCreation {
         _ = try fileSystem.open(first, .read).read(into: start, 0..<start.byteCount, at: 0)
         return [UInt8](copying: start.bytes).allSatisfy { $0 == 0 }
     }
-}
 
-extension PartitionLog {
-    /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
-    /// - Parameter inBackground: a log with a topic ID does not wait, but holds its appends back until then.
-    func settle(inBackground: Bool) throws(LogError) {
-        guard let pendingCreation else { return }
-        do throws(IOError) {
-            let syncs = FileSyncs()
-            if let topicID = pendingCreation.topicID {
-                // Written again, because a full disk or a failed sync may have lost the first write.
-                let path = LogLayout.path(place.path, LogLayout.partitionMetadata)
-                syncs.add(try PartitionMetadata(topicID: topicID).overwrite(path, place.fileSystem))
-            }
-            // The journal acknowledges records without a sync of this file, so its inode must be durable. And
-            // if a killed process has truncated it to nothing, the disk may still have the old batches.
-            syncs.add(try segments.active.file())
-            syncs.add(directory: try place.openDirectory())
-            try directory.addSync(ofChild: pendingCreation.number, to: syncs)
-            if inBackground, pendingCreation.topicID != nil,
-                commit.wave.heldFileCount < SyncWave.heldFileLimit
-            {
-                commit.sync(syncs, for: .creation)
-            } else {
-                try syncs.perform()
-            }
-        } catch {
-            throw directory.writeFailed(error)
+    /// Collects the syncs that make the new log durable.
+    func prepareSyncs(of segment: LogSegment, in place: LogPlace) throws(IOError) -> FileSyncs {
+        let syncs = FileSyncs()
+        if let topicID {
+            // Written again, because a full disk or a failed sync may have lost the first write.
+            let path = LogLayout.path(place.path, LogLayout.partitionMetadata)
+            syncs.add(try PartitionMetadata(topicID: topicID).overwrite(path, place.fileSystem))
         }
-        self.pendingCreation = nil
+        // The journal acknowledges records without a sync of this file, so its inode must be durable. And
+        // if a killed process has truncated it to nothing, the disk may still have the old batches.
+        syncs.add(try segment.file())
+        syncs.add(directory: try place.openDirectory())
+        try place.directory.addSync(ofChild: number, to: syncs)
+        return syncs
     }
 }
 

@@ -38,7 +38,7 @@ public final class LogRepair {
         // Any segment may have records again that compaction had removed.
         if log.integrity.leftovers.isPartlyCopied { log.cleaning.noteTruncation(to: .zero) }
         log.integrity.isRepairing = true
-        log.pendingStepCount += 1
+        log.fileWork.beginStep()
     }
 
     /// Prepares to copy the compacted part from an intact replica, if the damage lies in it.
@@ -93,7 +93,7 @@ public final class LogRepair {
         try log.checkChangeable()
         try log.drainAndSync()
         guard old.byteCount == 0 else { return }
-        do {
+        try log.directory.writing {
             let names = try log.place.openDirectory()
             let new = try LogSegment.create(
                 baseOffset: old.baseOffset, place: log.place, configuration: log.configuration,
@@ -102,15 +102,12 @@ public final class LogRepair {
             try names.sync()
             _ = log.segments.replace(log.segments.count - 1..<log.segments.count, with: new)
             try log.commit.reset(to: new, endOffset: new.baseOffset, isSynced: true)
-        } catch {
-            throw log.directory.writeFailed(error)
         }
         noteRepaired(old.health, path: old.filePath)
     }
 
     private func plan(_ segment: LogSegment, _ offsets: Range<Offset>) -> CleanerPlan {
-        let cancellation = CleaningCancellation()
-        log.cleaning.cancellation = cancellation
+        let cancellation = log.cleaning.beginRound()
         let source = CleanerSource(
             baseOffset: offsets.lowerBound, nextBaseOffset: offsets.upperBound, byteCount: segment.byteCount,
             createdMilliseconds: segment.createdMilliseconds)
@@ -200,7 +197,7 @@ public final class LogRepair {
     public func end(obstacle: String?, hasNoCopy: Bool) {
         log.cancelCleaning()
         log.integrity.isRepairing = false
-        log.pendingStepCount -= 1
+        log.fileWork.endStep()
         var obstacle = obstacle
         if obstacle == nil, !hasSkipped { log.integrity.leftovers.isPartlyCopied = false }
         do throws(LogError) {
@@ -211,7 +208,7 @@ public final class LogRepair {
         let isWhole = log.damagedParts.isEmpty
         log.integrity.obstacle = isWhole ? nil : obstacle
         log.integrity.hasNoCopy = !isWhole && hasNoCopy
-        if isWhole { log.cleaning.uncleanableReason = nil }
+        if isWhole { log.cleaning.noteRepaired() }
     }
 
     /// Replaces the producer state that was derived while batches were missing. Waits for the disk.
@@ -220,8 +217,8 @@ public final class LogRepair {
         log.finishFileWork()
         try log.checkChangeable()
         try log.drainAndSync()
-        log.cutCount += 1
-        log.forgetSnapshots(above: offset)
+        log.truncations.invalidateCheckpoints()
+        log.snapshots.forget(above: offset)
         do { try log.place.removeSnapshots(above: offset) } catch { throw log.directory.writeFailed(error) }
         try log.rebuildProducers(upTo: log.logEndOffset)
         log.integrity.leftovers.doubtfulOffset = nil

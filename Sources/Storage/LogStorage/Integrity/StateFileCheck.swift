@@ -12,7 +12,7 @@ public enum StateFileCheck {
         }
         guard !log.hasFileWork else { return log.afterFileWork { start(of: log, then: then) } }
         let (epochs, topicID, purged) = (log.leaderEpochs, log.topicID, log.purgedEndOffset)
-        let newest = log.snapshotOffset
+        let newest = log.snapshots.newestOffset
         let hasNewest = Locked(true)
         let work = { @Sendable (place: LogPlace) in
             try checkEpochs(epochs, place)
@@ -30,9 +30,9 @@ public enum StateFileCheck {
         // The job logs its failure.
         try? log.startFileWork("check of state files", work) { error in
             if error == nil { log.leaderEpochs.noteWritten(epochs) }
-            if !hasNewest.withLock({ $0 }), log.snapshotOffset == newest {
-                // The next checkpoint writes a new snapshot.
-                (log.snapshotOffset, log.isUntouched) = (nil, false)
+            if !hasNewest.withLock({ $0 }), log.snapshots.newestOffset == newest {
+                log.snapshots.forgetNewest()
+                log.isUntouched = false
             }
             then()
         }

@@ -112,7 +112,7 @@ struct TransactionHistory: Sendable {
 
     init(of log: PartitionLog, beforeSegment index: Int) {
         let leftovers = log.integrity.leftovers
-        logStartOffset = min(log.logStartOffset, log.checkpointedLogStartOffset)
+        logStartOffset = min(log.logStartOffset, log.checkpointed.logStartOffset)
         bases = log.segments.all[...index].map(\.baseOffset)
         endingEarly = Set(log.segments.all[..<index].lazy.filter(\.health.mayEndEarly).map(\.baseOffset))
         snapshotLimit = leftovers.isPartlyCopied ? Offset(-1) : leftovers.doubtfulOffset ?? Offset(.max)

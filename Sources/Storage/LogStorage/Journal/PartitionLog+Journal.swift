@@ -21,11 +21,9 @@ extension PartitionLog {
     /// Blocks until the log's segments are synced and its entries are void. Call it before a truncation.
     func leaveJournal() throws(LogError) {
         guard let journaled = commit.journaled else { return }
-        do {
+        try directory.writing {
             try journaled.journal.wait { journaled.leave() }
             try commit.drain()
-        } catch {
-            throw directory.writeFailed(error)
         }
     }
 
@@ -59,11 +57,16 @@ extension PartitionLog {
     func awaitRetirement(through sequence: UInt64) throws(LogError) {
         guard let journal = commit.journaled?.journal else { return }
         journal.shared.retire(through: sequence)
-        do {
-            try journal.wait { journal.isRetired(sequence) }
-        } catch {
-            throw directory.writeFailed(error)
-        }
+        try directory.writing { try journal.wait { journal.isRetired(sequence) } }
+    }
+
+    /// - Returns: whether the journal has no live entries of the log, or nothing is written any more.
+    func advanceLeavingJournal() -> Bool {
+        guard let journaled = commit.journaled else { return true }
+        guard directory.failure != nil else { return journaled.leave() }
+        // Has the journal fail the appends that wait for it. It keeps the entries for the next start.
+        journaled.journal.advance()
+        return true
     }
 }
 
@@ -72,11 +75,7 @@ extension LogManager {
     /// `directory`. That takes one write, and only if the earlier log has gone a moment ago.
     func awaitRevocation(of partition: TopicPartition, in directory: LogDirectory) throws(LogError) {
         for journal in lane.journals where journal.directory === directory {
-            do {
-                try journal.wait { !journal.isRevoking(partition) }
-            } catch {
-                throw directory.writeFailed(error)
-            }
+            try directory.writing { try journal.wait { !journal.isRevoking(partition) } }
         }
     }
 

@@ -37,7 +37,7 @@ extension LogManager {
         // The partition may have got a new log since the last call.
         beginLeavingLane(partition)
         if let log = logs[partition] {
-            guard log.advanceLeavingJournal(), !log.hasFileWork, log.pendingStepCount == 0,
+            guard log.advanceLeavingJournal(), log.fileWork.isIdle,
                 log.commit.syncAge < Self.overdueSyncNanoseconds
             else { return false }
         }
@@ -67,16 +67,5 @@ extension LogManager {
         detached.log.enter(lane)
         register(detached.log)
         return detached.log
-    }
-}
-
-extension PartitionLog {
-    /// - Returns: whether the journal has no live entries of the log, or nothing is written any more.
-    fileprivate func advanceLeavingJournal() -> Bool {
-        guard let journaled = commit.journaled else { return true }
-        guard directory.failure != nil else { return journaled.leave() }
-        // Has the journal fail the appends that wait for it. It keeps the entries for the next start.
-        journaled.journal.advance()
-        return true
     }
 }

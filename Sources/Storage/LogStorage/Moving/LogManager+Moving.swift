@@ -17,11 +17,7 @@ extension LogManager {
         cancelMove(of: partition)
         let directory = target.directory
         let path = LogLayout.path(directory.path, LogLayout.directoryName(partition, .future, id: id))
-        do {
-            try directory.fileSystem.createDirectory(path)
-        } catch {
-            throw directory.writeFailed(error)
-        }
+        try directory.writing { try directory.fileSystem.createDirectory(path) }
         announcedMoves[partition] = (path, directory)
     }
 
@@ -93,11 +89,9 @@ extension LogManager {
         let found = try PartitionMetadata.read(
             LogLayout.path(source.path, LogLayout.partitionMetadata), source.directory.fileSystem)
         guard let found else { return }
-        do {
+        try future.directory.writing {
             try found.write(
                 to: LogLayout.path(future.path, LogLayout.partitionMetadata), future.directory.fileSystem)
-        } catch {
-            throw future.directory.writeFailed(error)
         }
     }
 
@@ -137,11 +131,7 @@ extension LogManager {
         // records.
         note(try future.prepareCheckpoint(), of: future)
         try target.checkpoints.write()
-        do {
-            try future.directory.fileSystem.syncDirectory(future.path)
-        } catch {
-            throw future.directory.writeFailed(error)
-        }
+        try future.directory.writing { try future.directory.fileSystem.syncDirectory(future.path) }
         try future.place.move(
             to: LogLayout.path(target.directory.path, LogLayout.directoryName(partition)))
         moves[partition] = nil

@@ -131,21 +131,3 @@ struct CopyInProgress {
         truncatedOffset = min(truncatedOffset ?? offset, offset)
     }
 }
-
-extension PartitionLog {
-    /// Completes this log as the copy of `source` at the end of a move. Takes over the state that is not in
-    /// the copied batches: settings, high watermark, log start offset, producers, leader epochs and
-    /// `purgedEndOffset`.
-    func takeOver(_ source: PartitionLog) throws(LogError) {
-        topicID = source.topicID
-        updateConfiguration(source.configuration)
-        advanceHighWatermark(to: source.highWatermark)
-        try advanceLogStart(to: source.logStartOffset)
-        producers = source.producers
-        forgottenProducers = source.forgottenProducers
-        leaderEpochs = source.leaderEpochs
-        try writeLeaderEpochs()
-        try setPurgedEndOffset(source.purgedEndOffset)
-        purgeCount = source.purgeCount
-    }
-}

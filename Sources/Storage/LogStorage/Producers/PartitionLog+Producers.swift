@@ -1,4 +1,6 @@
+internal import Base
 public import RecordFormat
+internal import SystemIO
 
 extension PartitionLog {
     /// The number of transactions without a marker.
@@ -8,21 +10,85 @@ extension PartitionLog {
     /// IDs below `limit`. A local producer with such an ID would otherwise be fenced, or have its batch taken
     /// for a retry.
     public func forgetProducers(below limit: Int64, before offset: Offset) {
-        forgottenProducers = (limit, offset)
         producers.forget(below: limit, before: offset)
     }
-}
 
-extension ProducerEntry {
-    /// The entry without the batches before `offset`; nil if nothing is left. The coordinator epoch goes too,
-    /// because the offset of its marker is unknown.
-    func keepingBatches(from offset: Offset) -> ProducerEntry? {
-        var kept = ProducerEntry(
-            producerID: producerID, producerEpoch: producerEpoch, lastTimestamp: lastTimestamp,
-            currentTransactionFirstOffset: currentTransactionFirstOffset)
-        for index in 0..<batchCount where batch(at: index).firstOffset >= offset {
-            kept.retain(batch(at: index))
-        }
-        return kept.batchCount > 0 || currentTransactionFirstOffset != nil ? kept : nil
+    /// Writes a snapshot of the producer state at `offset`, which must be the log end offset. Pass `sync`
+    /// only if a checkpoint will rely on the snapshot. Otherwise recovery detects a partly written one and
+    /// replays the log.
+    func writeProducerSnapshot(at offset: Offset, sync: Bool) throws(IOError) {
+        guard snapshots.newestOffset != offset else { return }
+        invariant(
+            producers.mapEndOffset <= offset,
+            "the producer state ends at \(producers.mapEndOffset), the log at \(offset)")
+        try SnapshotDraft(of: producers, at: offset, in: place, suffix: "").write(sync: sync)
+        snapshots.noteWritten(at: offset, segments)
     }
+
+    /// Syncs the first producer snapshot from `offset` on, as file work. A roll does not sync its snapshot,
+    /// so without the earlier segments a power loss would let a producer's retry append its batch again.
+    /// - Parameter then: called after a failure too.
+    func syncProducerState(from offset: Offset, then: @escaping () -> Void) throws(LogError) {
+        guard producers.count > 0 else { return then() }
+        if snapshots.newestOffset ?? .zero < offset, cutTarget == nil, writtenEndOffset == logEndOffset {
+            // An earlier power loss has taken the roll's snapshot.
+            do { try writeProducerSnapshot(at: logEndOffset, sync: false) } catch {
+                _ = directory.writeFailed(error)
+            }
+        }
+        let work = { @Sendable (place: LogPlace) in
+            let later = try place.snapshotOffsets().filter { $0 >= offset }.sorted(by: <)
+            guard let first = try later.first(where: { try place.readSnapshot(at: $0) != nil }) else {
+                return
+            }
+            try place.fileSystem.open(place.filePath(.producerSnapshot, first), .readWrite).sync(.data)
+            try place.openDirectory().sync()
+        }
+        try startFileWork("producer snapshot", work) { _ in then() }
+    }
+
+    /// Starts removing the producer snapshots that newer ones have superseded.
+    func removeSupersededSnapshots() throws(LogError) {
+        let offsets = snapshots.takeSuperseded()
+        if offsets.isEmpty { return }
+        let work = { @Sendable (place: LogPlace) in
+            for offset in offsets {
+                try SegmentSwap.removeIfPresent(place.filePath(.producerSnapshot, offset), place.fileSystem)
+            }
+        }
+        try startFileWork("old producer snapshots", work) { [self] error in
+            if error != nil { snapshots.keepSuperseded(offsets) }
+        }
+    }
+
+    /// Derives the producer state at `endOffset` from the newest usable snapshot and the batches after it.
+    func rebuildProducers(upTo endOffset: Offset) throws(LogError) {
+        let builder = ProducerStateBuilder(
+            place: place, context: lane.scanContext, configuration: configuration, logger: logger)
+        // Replay from the log start offset on disk if that is lower than the one in memory. After a crash the
+        // log starts there again, and a snapshot of the state built here must then cover those records too.
+        let built = try builder.build(
+            segments: segments, logStartOffset: min(logStartOffset, checkpointed.logStartOffset),
+            endOffset: endOffset)
+        producers.replace(with: built.producers)
+        integrity.leftovers.doubt(from: built.doubtfulOffset)
+        snapshots.noteLoaded(built.snapshotOffset)
+        producers.onHighWatermarkUpdated(highWatermark)
+    }
+
+    /// Forgets producers that have been silent for longer than `producer.id.expiration.ms`.
+    public func removeExpiredProducers() { producers.removeExpired(now: lane.now) }
+
+    /// Starts verifying with the transaction coordinator that the producer may open a transaction in this log
+    /// (KIP-890). Returns the token to append the batch with; nil if the transaction is already open.
+    public func beginVerification(
+        of producerID: ProducerID, epoch: ProducerEpoch, sequence: SequenceNumber, supportsEpochBump: Bool
+    ) -> TransactionVerification? {
+        producers.beginVerification(
+            producerID: producerID, producerEpoch: epoch, sequence: sequence,
+            supportsEpochBump: supportsEpochBump, now: lane.now)
+    }
+
+    /// The state of the log's producers, for DescribeProducers.
+    public var producerEntries: [ProducerEntry] { producers.entries }
 }

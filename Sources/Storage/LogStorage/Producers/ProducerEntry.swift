@@ -145,6 +145,18 @@ public struct ProducerEntry: Sendable {
         guard currentTransactionFirstOffset == nil else { return false }
         return now.rawValue.subtractingSaturated(lastTimestamp.rawValue) >= expirationMilliseconds
     }
+
+    /// The entry without the batches before `offset`; nil if nothing is left. The coordinator epoch goes too,
+    /// because the offset of its marker is unknown.
+    func keepingBatches(from offset: Offset) -> ProducerEntry? {
+        var kept = ProducerEntry(
+            producerID: producerID, producerEpoch: producerEpoch, lastTimestamp: lastTimestamp,
+            currentTransactionFirstOffset: currentTransactionFirstOffset)
+        for index in 0..<batchCount where batch(at: index).firstOffset >= offset {
+            kept.retain(batch(at: index))
+        }
+        return kept.batchCount > 0 || currentTransactionFirstOffset != nil ? kept : nil
+    }
 }
 
 extension ProducerEntry: Equatable {

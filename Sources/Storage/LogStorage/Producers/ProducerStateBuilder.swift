@@ -151,33 +151,3 @@ extension ProducerStates {
         transactionIndexed(completed)
     }
 }
-
-extension LogPlace {
-    /// The largest snapshot file that is read, so that a damaged size cannot cause a huge allocation. Larger
-    /// than a snapshot with the maximum number of producers.
-    private static let maximumSnapshotByteCount = 256 << 20
-
-    /// The offsets of the log's producer snapshots, in no order.
-    func snapshotOffsets() throws(IOError) -> [Offset] {
-        try fileSystem.contents(ofDirectory: path).compactMap { LogLayout.parse(fileName: $0.name) }
-            .filter { $0.kind == .producerSnapshot && $0.suffix == nil }.map(\.baseOffset)
-    }
-
-    /// Reads a producer snapshot; nil if it is missing or damaged.
-    func readSnapshot(at offset: Offset) throws(IOError) -> [ProducerEntry]? {
-        let file = try SmallFile(
-            filePath(.producerSnapshot, offset), maximumByteCount: Self.maximumSnapshotByteCount, fileSystem)
-        guard let bytes = file.bytes else { return nil }
-        return try? ProducerSnapshotFile.decode(bytes.span.bytes)
-    }
-
-    /// The same, but removes a damaged snapshot; the state is then derived from the batches.
-    func loadSnapshot(at offset: Offset) throws(IOError) -> [ProducerEntry]? {
-        if let entries = try readSnapshot(at: offset) { return entries }
-        let path = filePath(.producerSnapshot, offset)
-        directory.logger.log(
-            .warn, "producer snapshot unusable, rebuilt from the log", [LogField("path", path)])
-        try SegmentSwap.removeIfPresent(path, fileSystem)
-        return nil
-    }
-}

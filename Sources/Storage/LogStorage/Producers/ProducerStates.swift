@@ -45,6 +45,8 @@ public struct ProducerStates: Sendable {
     private var ongoing = OngoingTransactions()
     private var unreplicated = UnreplicatedTransactions()
     private var verifications = TransactionVerifications()
+    /// The arguments of `forget`, which apply again when the state is rebuilt.
+    private var forgotten: (limit: Int64, offset: Offset)?
 
     /// The offset after the last batch applied to this state. A snapshot file is named after it.
     public private(set) var mapEndOffset: Offset = .zero
@@ -345,8 +347,16 @@ public struct ProducerStates: Sendable {
         producers.removeExpired(now: now, after: expirationMilliseconds)
     }
 
+    /// Takes over a state that was rebuilt from the log, without the producers that were forgotten.
+    mutating func replace(with rebuilt: ProducerStates) {
+        let forgotten = forgotten
+        self = rebuilt
+        if let (limit, offset) = forgotten { forget(below: limit, before: offset) }
+    }
+
     /// See `PartitionLog.forgetProducers`.
     mutating func forget(below limit: Int64, before offset: Offset) {
+        forgotten = (limit, offset)
         for index in producers.entries.indices.reversed()
         where producers.entries[index].producerID.rawValue < limit {
             if let kept = producers.entries[index].keepingBatches(from: offset) {

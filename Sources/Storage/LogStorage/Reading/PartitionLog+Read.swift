@@ -113,25 +113,21 @@ extension PartitionLog {
         return bound.position
     }
 
-    /// The position and base offset of a batch found by `locate`, with its header if that had to be read.
+    /// The position and base offset of a batch found by `locate`.
     struct LocatedBatch {
         let position: Int64
         let baseOffset: Offset
-        let header: RecordBatchHeader?
     }
 
     /// The first batch of the segment whose last offset is at least `offset`; nil if there is none before
     /// `endPosition`.
     func locate(
         _ offset: Offset, in segment: LogSegment, endPosition: Int64, _ access: DiskAccess = .blocking
-    )
-        throws(LogError)
-        -> LocatedBatch?
-    {
+    ) throws(LogError) -> LocatedBatch? {
         if let position = readPositions.position(of: offset, inSegment: segment.baseOffset),
             position < endPosition
         {
-            return LocatedBatch(position: position, baseOffset: offset, header: nil)
+            return LocatedBatch(position: position, baseOffset: offset)
         }
         let floor = try segment.offsetIndex(near: offset, access).floor(offset: offset)?.position ?? 0
         var scanner = try segment.scanner(from: floor, to: endPosition, buffer: lane.scanBuffer, access)
@@ -139,7 +135,7 @@ extension PartitionLog {
             let position = scanner.position
             guard let header = try scanner.next() else { return nil }
             if header.lastOffset >= offset {
-                return LocatedBatch(position: position, baseOffset: header.baseOffset, header: header)
+                return LocatedBatch(position: position, baseOffset: header.baseOffset)
             }
         }
     }
@@ -263,13 +259,17 @@ extension PartitionLog {
         return found
     }
 
-    // MARK: Offsets by time
+    // MARK: Searches
+
+    func reader(of segment: LogSegment, _ access: DiskAccess = .blocking) -> SegmentReader {
+        SegmentReader(
+            segment: segment, endPosition: writtenEnd(of: segment), context: lane.scanContext, access: access)
+    }
 
     /// The first offset whose record has a timestamp of at least `timestamp`, with that timestamp; nil when
     /// there is none below `limit`.
     public func offset(forTimestamp timestamp: Timestamp, limit: ReadLimit, access: DiskAccess = .blocking)
-        throws(LogError)
-        -> TimestampOffset?
+        throws(LogError) -> TimestampOffset?
     {
         try checkUsable()
         try requireTimestamps(access)
@@ -280,7 +280,7 @@ extension PartitionLog {
                 guard let largest = try segment.largestTimestamp(), largest.timestamp >= timestamp else {
                     continue
                 }
-                let found = try search(segment, for: timestamp, access)
+                let found = try reader(of: segment, access).search(for: timestamp, from: logStartOffset)
                 // The wanted record may be among damaged ones.
                 for fault in segment.health.faults where fault.offsets.upperBound > logStartOffset {
                     guard found == nil || found?.offset == fault.offsets.upperBound else { continue }
@@ -291,36 +291,6 @@ extension PartitionLog {
             return nil
         } catch {
             throw suspect(LogError(reading: error))
-        }
-    }
-
-    private func search(_ segment: LogSegment, for timestamp: Timestamp, _ access: DiskAccess) throws
-        -> TimestampOffset?
-    {
-        try segment.beginRead(access)
-        // Start at the last time index entry below `timestamp`: all batches before it have smaller
-        // timestamps.
-        let from =
-            try segment.timeIndex(access).floor(
-                timestamp: Timestamp(timestamp.rawValue.subtractingSaturated(1)))?
-            .offset
-            ?? segment.baseOffset
-        let position = try segment.offsetIndex(near: from, access).floor(offset: from)?.position ?? 0
-        var scanner = try segment.scanner(
-            from: position, to: writtenEnd(of: segment), buffer: lane.scanBuffer, access)
-        while true {
-            let position = scanner.position
-            guard let header = try scanner.next() else { return nil }
-            guard header.maxTimestamp >= timestamp, header.lastOffset >= logStartOffset else { continue }
-            let batch = try loadBatch(header, at: position, of: segment, access)
-            do {
-                let found = try TimestampOffset.first(
-                    in: batch.bytes, header, atOrAfter: timestamp, from: logStartOffset,
-                    lane.scanContext.decompressor)
-                if let found { return found }
-            } catch {
-                throw LogError.corrupt(path: segment.filePath, position: position, reason: "\(error)")
-            }
         }
     }
 
@@ -339,7 +309,7 @@ extension PartitionLog {
                 guard
                     let largest = end <= upperBound
                         ? try segment.largestTimestamp()
-                        : try largestTimestamp(of: segment, below: upperBound, access)
+                        : try reader(of: segment, access).largestTimestamp(below: upperBound)
                 else { continue }
                 if best.map({ largest.timestamp > $0.largest.timestamp }) ?? true {
                     best = (segment, largest)
@@ -348,69 +318,99 @@ extension PartitionLog {
             guard let best else { return nil }
             // `best` has the last offset of a batch. Search for the record in that batch that has the
             // timestamp.
-            return try search(best.segment, for: best.largest.timestamp, access) ?? best.largest
+            return try reader(of: best.segment, access).search(
+                for: best.largest.timestamp, from: logStartOffset) ?? best.largest
         } catch {
             throw suspect(LogError(reading: error))
         }
     }
 
-    /// The largest timestamp among the segment's batches below `upperBound`, with its offset.
-    private func largestTimestamp(
-        of segment: LogSegment, below upperBound: Offset, _ access: DiskAccess
-    ) throws -> TimestampOffset? {
-        try segment.beginRead(access)
-        var largest = try segment.timeIndex(access).floor(offset: upperBound - 1)
-        // The time index is sparse, so scan the batches after the entry.
-        let offset = largest?.offset ?? segment.baseOffset
-        let from = try segment.offsetIndex(near: offset, access).floor(offset: offset)
-        var scanner = try segment.scanner(
-            from: from?.position ?? 0, to: writtenEnd(of: segment), buffer: lane.scanBuffer, access)
-        while let header = try scanner.next(), header.baseOffset < upperBound {
-            guard header.maxTimestamp > largest?.timestamp ?? .none else { continue }
-            largest = TimestampOffset(timestamp: header.maxTimestamp, offset: header.lastOffset)
+    /// The records from `offset` to the last stable offset that a consumer will get: no markers, no records
+    /// of aborted transactions, and none that were deleted.
+    ///
+    /// In a log without gaps each offset counts as one record. Otherwise a limited number of batches are
+    /// scanned, and each offset after them counts as one record.
+    /// - Parameter known: `first` of an earlier result for the same offset, which saves the search.
+    public func unreadRecords(
+        from offset: Offset, known: UnreadRecords.RecordPlace? = nil, access: DiskAccess = .blocking
+    ) throws(LogError) -> UnreadRecords {
+        try checkUsable()
+        if max(offset, earliestOffset) < logStartOffset {
+            // The bucket is not read for this: each of its offsets counts as a record, and the first local
+            // record gives a lower bound for the age.
+            let local = try unreadRecords(from: logStartOffset, known: known, access: access)
+            let start = max(offset, earliestOffset)
+            return UnreadRecords(
+                count: local.count + (logStartOffset - start),
+                first: local.first ?? .init(offset: start, timestamp: .none))
         }
-        return largest
+        let end = min(lastStableOffset, writtenEndOffset)
+        let start = max(offset, logStartOffset)
+        guard start < end, let index = segments.floorIndex(start) else { return .none }
+        // Offsets and visible records differ if the log is compacted or has transaction markers. A producer
+        // has a coordinator epoch only if a marker was written for it.
+        let hasGaps =
+            configuration.cleanupPolicy.contains(.compact)
+            || producers.entries.contains { $0.coordinatorEpoch >= 0 }
+        if !hasGaps, let known, known.offset >= start, known.offset < end {
+            return UnreadRecords(count: end - known.offset, first: known)
+        }
+        var search = UnreadSearch(start..<end, hasGaps: hasGaps)
+        func aborted() throws(LogError) -> [AbortedTransaction] {
+            try abortedTransactions(from: start, upTo: end, access: access)
+        }
+        for segment in segments.all[index...] {
+            guard segment.baseOffset < end else { break }
+            let reader = reader(of: segment, access)
+            try segment.beginRead(access)
+            let first = try locate(start, in: segment, endPosition: reader.endPosition, access)
+            if let first, try search.scan(reader, from: first.position, aborted) { break }
+        }
+        return search.result
     }
 
-    /// Reads one whole batch into a new buffer and validates it.
-    func loadBatch(
-        _ header: RecordBatchHeader, at position: Int64, of segment: LogSegment, _ access: DiskAccess
-    ) throws(LogError)
-        -> IOBuffer
-    {
-        try segment.requireRecords(position..<position + Int64(header.byteCount), access)
-        let file = try segment.fileForReading()
-        let buffer = IOBuffer(byteCount: header.byteCount)
-        do {
-            let byteCount = try file.read(into: buffer, 0..<header.byteCount, at: position)
-            guard byteCount == header.byteCount else {
-                throw LogError.corrupt(path: file.path, position: position, reason: "the batch is cut off")
-            }
-            try RecordBatch.validate(buffer.bytes, header: header)
-        } catch let error as RecordBatchError {
-            throw .corrupt(path: file.path, position: position, reason: "\(error)")
-        } catch {
-            throw LogError(reading: error)
-        }
-        return buffer
-    }
-}
+    // MARK: Loads from the disk
 
-extension TimestampOffset {
-    /// The first record of a batch with a timestamp of at least `timestamp`, not below the offset `start`.
-    public static func first(
-        in batch: RawSpan, _ header: RecordBatchHeader, atOrAfter timestamp: Timestamp, from start: Offset,
-        _ decompressor: Decompressor
-    ) throws(RecordBatchError) -> TimestampOffset? {
-        if header.attributes.timestampType == .logAppendTime {
-            return TimestampOffset(timestamp: header.maxTimestamp, offset: max(header.baseOffset, start))
+    /// The most transaction indexes of one load. A search passes all segments without aborted transactions,
+    /// so most of these files do not exist.
+    private static let transactionLoadLimit = 1024
+
+    /// Requires the transaction index of a segment. If it is missing, those of later segments are loaded too.
+    private func requireTransactions(ofSegment index: Int, _ access: DiskAccess) throws(LogError) {
+        if segments[index].hasTransactionsInMemory(access) { return }
+        let missing = Array(
+            segments.all[index...].lazy.filter { !$0.hasTransactionsInMemory(access) }
+                .prefix(Self.transactionLoadLimit))
+        // Another thread may have loaded it since the first look.
+        if missing.isEmpty { return }
+        let steps = missing.map {
+            DiskRead.Step.open(path: place.filePath(.transactionIndex, $0.baseOffset), byteCount: .max)
         }
-        var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
-        while let record = try cursor.next() {
-            if record.timestamp >= timestamp, record.offset >= start {
-                return TimestampOffset(timestamp: record.timestamp, offset: record.offset)
-            }
-        }
-        return nil
+        throw .notInMemory(DiskRead(steps, for: .transactionIndex, of: missing))
+    }
+
+    /// Finds the largest timestamp of each segment, which searches by time and retention need.
+    /// - Throws: only `notInMemory`. Other errors are left to the operation that needs the segment.
+    public func requireTimestamps(_ access: DiskAccess) throws(LogError) {
+        if access.isBlocking || (try? checkUsable()) == nil { return }
+        try segments.requireTimestamps(access)
+    }
+
+    /// Moves a backfill on to a slice that was just read and will be sent.
+    /// - Returns: the work that drops what its readers have passed and reads ahead; nil if there is none.
+    public func continueBackfill(with slice: LogSlice, readsAhead: Bool, _ access: DiskAccess) -> DiskRead? {
+        guard let index = segments.floorIndex(slice.firstOffset),
+            let backfill = segments[index].cache.backfill
+        else { return nil }
+        let segment = segments[index]
+        let range = slice.position..<slice.position + Int64(slice.byteCount)
+        let end = writtenEnd(of: segment)
+        let passed = backfill.advance(
+            to: range, tail: segment.isSealed ? end : end - ReadBudget.tailByteCount, access)
+        var ahead = readsAhead ? backfill.readAhead(of: range, end: end) : nil
+        // The backfill ends where it reaches records that are cached anyway.
+        if let range = ahead, slice.file.isCached(range) { ahead = nil }
+        if ahead == nil && passed.isEmpty { return nil }
+        return DiskRead(ahead ?? 0..<0, of: slice.file, segment, dropping: passed)
     }
 }

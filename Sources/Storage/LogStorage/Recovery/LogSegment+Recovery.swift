@@ -209,6 +209,17 @@ extension LogSegment {
         try sealIndexes()
         isSealed = true
     }
+
+    /// Rescans the batches after the last index entry to restore the segment's largest timestamp.
+    func rescanTail(buffer: IOBuffer) throws {
+        let from = try offsetIndex().lastEntry?.position ?? 0
+        var scanner = try scanner(from: from, to: byteCount, buffer: buffer)
+        while true {
+            let isFirst = scanner.position == 0
+            guard let header = try scanner.next() else { return }
+            noteTimestamp(of: header, isFirst: isFirst)
+        }
+    }
 }
 
 extension LogDirectory {

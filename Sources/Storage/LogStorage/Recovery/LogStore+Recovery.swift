@@ -187,12 +187,7 @@ extension LogStore {
     ) throws(LogError) -> RecoveredPartition {
         let directory = opened.directory
         let path = LogLayout.path(directory.path, LogLayout.directoryName(partition))
-        let isNew: Bool
-        do {
-            isNew = try directory.fileSystem.attributes(of: path) == nil
-        } catch {
-            throw directory.writeFailed(error)
-        }
+        let isNew = try directory.writing { try directory.fileSystem.attributes(of: path) == nil }
         // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
         if isNew { try opened.checkpoints.removeDurably([partition]) }
         return try recoverLog(
@@ -223,7 +218,7 @@ extension LogStore {
             opening.inventory = known.inventory
             opening.hasExactOffsets = found.opened.checkpoints.wasClosedByDMQ && known.logStartOffset != nil
         }
-        return try PartitionLog.recoverUnsynced(opening, in: found.opened.directory, context)
+        return try RecoveredPartition.recoverUnsynced(opening, in: found.opened.directory, context)
     }
 }
 

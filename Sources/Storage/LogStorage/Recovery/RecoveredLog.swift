@@ -69,26 +69,6 @@ public struct RecoveredPartition: @unchecked Sendable {
         try PartitionMetadata(topicID: topicID).write(
             to: LogLayout.path(place.path, LogLayout.partitionMetadata), directory.fileSystem)
     }
-}
-
-extension PartitionLog {
-    /// Opens a log, with crash recovery if needed (see RecoveryTables.swift), or creates it.
-    /// PendingLogCreation.swift explains when a new log becomes durable.
-    public static func open(
-        _ opening: LogOpening, in directory: LogDirectory, lane: LogLane
-    ) throws(LogError) -> PartitionLog {
-        try PartitionLog(try recover(opening, in: directory, lane.scanContext), lane: lane)
-    }
-
-    /// Recovers a log's files: the first step of opening it. Runs on any thread, with that thread's
-    /// `context`.
-    public static func recover(
-        _ opening: LogOpening, in directory: LogDirectory, _ context: ScanContext
-    ) throws(LogError) -> RecoveredPartition {
-        var recovered = try recoverUnsynced(opening, in: directory, context)
-        try recovered.sync()
-        return recovered
-    }
 
     /// Recovers a log's files without syncing them. Call `RecoveredPartition.sync` before the log is used.
     static func recoverUnsynced(
@@ -112,12 +92,11 @@ extension PartitionLog {
             }
         }
     }
+}
 
-    /// Opens a recovered log for use on `lane`, the thread that will own it.
-    public convenience init(_ recovered: RecoveredPartition, lane: LogLane) throws(LogError) {
-        try self.init(
-            partition: recovered.opening.partition, configuration: recovered.opening.configuration,
-            lane: lane,
-            place: recovered.place, contents: recovered.contents)
-    }
+/// A place in a segment file where recovery expected a valid batch and found none. The bytes are kept.
+public struct LogDamage: Sendable, Equatable {
+    public let path: String
+    public let position: Int64
+    public let reason: String
 }

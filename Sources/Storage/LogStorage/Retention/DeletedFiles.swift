@@ -13,31 +13,36 @@ struct FileRemoval: Sendable {
 
     /// Removes the files, on any thread. Missing files are no error: the whole log may have been deleted.
     func run() throws(LogError) {
-        do {
+        try directory.writing {
             for path in indexPaths { try SegmentSwap.removeIfPresent(path, directory.fileSystem) }
             if let claim { return directory.recycledFiles.prepare(claim) }
             try SegmentSwap.removeIfPresent(path, directory.fileSystem)
-        } catch {
-            throw directory.writeFailed(error)
         }
     }
 }
 
 /// Files of deleted segments, renamed to `.deleted`, that wait for `file.delete.delay.ms`.
 struct DeletedFiles {
-    struct Entry {
-        let segment: LogSegment
-        let dueMilliseconds: UInt64
+    private var entries: [(segment: LogSegment, dueMilliseconds: UInt64)] = []
+
+    mutating func add(_ segment: LogSegment, dueMilliseconds: UInt64) {
+        entries.append((segment, dueMilliseconds))
     }
 
-    private(set) var entries: [Entry] = []
-
-    mutating func add(_ entry: Entry) { entries.append(entry) }
-
-    /// Removes and returns the entries whose delay has expired.
-    mutating func takeDue(at milliseconds: UInt64) -> [Entry] {
+    /// Returns the removals of the files whose delay has expired.
+    mutating func takeDue(at milliseconds: UInt64, in place: LogPlace) -> [FileRemoval] {
         let due = entries.filter { $0.dueMilliseconds <= milliseconds }
         if !due.isEmpty { entries.removeAll { $0.dueMilliseconds <= milliseconds } }
-        return due
+        return due.map { entry in
+            let base = entry.segment.baseOffset
+            let path = place.filePath(.log, base, suffix: .deleted)
+            // Reusing the file for a new segment overwrites it, so no reader may still hold it.
+            let isUnused = entry.segment.releaseFileIsUnused()
+            return FileRemoval(
+                directory: place.directory,
+                indexPaths: [LogFileKind.offsetIndex, .timeIndex, .transactionIndex].map {
+                    place.filePath($0, base, suffix: .deleted)
+                }, path: path, claim: isUnused ? place.directory.recycledFiles.claim(path) : nil)
+        }
     }
 }

@@ -32,22 +32,3 @@ extension NextDeletion {
             remainingByteCount: size < 0 ? nil : max(size - laterByteCount, 0))
     }
 }
-
-extension PartitionLog {
-    /// Predicts the segment that retention deletes next, assuming no appends, setting changes or
-    /// DeleteRecords. Nil if the log is empty or has no retention limit.
-    public func nextDeletion() throws(LogError) -> NextDeletion? {
-        try checkUsable()
-        guard let oldest = segments.first, oldest.byteCount > 0 else { return nil }
-        let newest: Int64
-        do {
-            newest = try newestMilliseconds(of: oldest)
-        } catch {
-            throw LogError(reading: error)
-        }
-        let endOffset = segments.count > 1 ? segments[1].baseOffset : logEndOffset
-        return NextDeletion(
-            oldest.baseOffset..<endOffset, byteCount: oldest.byteCount, newestMilliseconds: newest,
-            laterByteCount: byteCount - oldest.byteCount, configuration.retention)
-    }
-}

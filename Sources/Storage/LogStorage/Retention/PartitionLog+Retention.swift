@@ -1,53 +1,6 @@
 internal import Base
-internal import RecordFormat
+public import RecordFormat
 internal import SystemIO
-internal import TextFormats
-
-/// Decides which of a log's oldest segments retention deletes. A pure function of the segments' metadata.
-enum LogRetention {
-    struct Segment {
-        let baseOffset: Offset
-        /// The base offset of the next segment.
-        let endOffset: Offset
-        let byteCount: Int64
-        /// The segment's largest record timestamp. If its records have none, the time when its file was last
-        /// written.
-        var newestMilliseconds: Int64
-    }
-
-    /// - Parameters:
-    ///   - segments: the sealed segments, oldest first.
-    ///   - activeByteCount: the size of the active segment, which counts but is never deleted here.
-    /// - Returns: how many of the first segments to delete.
-    static func deletableCount(
-        _ segments: [Segment], activeByteCount: Int64, logStartOffset: Offset, highWatermark: Offset,
-        now: Timestamp,
-        configuration: LogConfiguration
-    ) -> Int {
-        var total = segments.reduce(activeByteCount) { $0 + $1.byteCount }
-        var count = 0
-        for segment in segments {
-            // Never delete unreplicated records, and leave no hole: stop at the first segment that stays.
-            guard segment.endOffset <= highWatermark else { break }
-            total -= segment.byteCount
-            let isBeforeStart = segment.endOffset <= logStartOffset
-            guard isBeforeStart || isExpired(segment, laterByteCount: total, now: now, configuration) else {
-                break
-            }
-            count += 1
-        }
-        return count
-    }
-
-    private static func isExpired(
-        _ segment: Segment, laterByteCount: Int64, now: Timestamp, _ configuration: LogConfiguration
-    ) -> Bool {
-        if let tier = configuration.remoteTier, segment.endOffset > tier.endOffset { return false }
-        if let tier = configuration.remoteTier, segment.endOffset > tier.verifiedEndOffset { return false }
-        return configuration.localRetention.deletes(
-            newestMilliseconds: segment.newestMilliseconds, laterByteCount: laterByteCount, now: now)
-    }
-}
 
 extension PartitionLog {
     /// Deletes the segments that exceed retention by time or size, and those below the log start offset.
@@ -65,7 +18,7 @@ extension PartitionLog {
         try? syncProducerState(from: segments[count].baseOffset) {}
         finishFileWork()
         // Without this record the segments would count as lost. On a full disk they go all the same.
-        try? writeLogStart(max(segments[count].baseOffset, logStartOffset, notedLogStartOffset))
+        try? writeLogStart(max(segments[count].baseOffset, logStartOffset, checkpointed.notedLogStartOffset))
         try directory.checkOnline()
         try deletePrefix(count)
         return count
@@ -78,76 +31,15 @@ extension PartitionLog {
         do {
             let now = lane.now
             if isPeriodic { try rollIfExpired(now: now) }
-            let sealed = segments.all.dropLast()
-            var known: [LogRetention.Segment] = []
-            known.reserveCapacity(sealed.count)
-            for (index, segment) in sealed.enumerated() {
-                var newest = try newestMilliseconds(of: segment)
-                // The bucket keeps these records, so a timestamp in the future must not fill the disk
-                // (KAFKA-20609).
-                if isTiered, newest > now.rawValue { newest = segments[index + 1].createdMilliseconds }
-                known.append(
-                    LogRetention.Segment(
-                        baseOffset: segment.baseOffset, endOffset: segments[index + 1].baseOffset,
-                        byteCount: segment.byteCount, newestMilliseconds: newest)
-                )
-            }
-            let count = LogRetention.deletableCount(
-                known, activeByteCount: segments.active.byteCount, logStartOffset: logStartOffset,
-                highWatermark: highWatermark, now: now, configuration: configuration)
-            if isPeriodic, count < known.count {
-                warnOfFuture(known[count], written: sealed[count].createdMilliseconds, now)
-            }
-            return verifiedCount(of: known, upTo: count, now: now)
+            var retention = try LogRetention(
+                segments, logStartOffset: logStartOffset, highWatermark: highWatermark, now: now,
+                configuration)
+            if isPeriodic { retention.warnOfFuture(partition, logger) }
+            if place.onSuspicion != nil { retention.keepUnverified() }
+            return retention.deletableCount
         } catch {
             throw suspect(directory.writeFailed(error))
         }
-    }
-
-    /// How many of the first `count` segments may go without trusting an unverified timestamp. Asks for a
-    /// check of the others, which a later retention check then deletes.
-    private func verifiedCount(of known: [LogRetention.Segment], upTo count: Int, now: Timestamp) -> Int {
-        let unverified = (0..<count).filter {
-            segments[$0].health.digests == nil && segments[$0].health.faults.isEmpty
-        }
-        if unverified.isEmpty || place.onSuspicion == nil { return count }
-        var known = known
-        for index in unverified { known[index].newestMilliseconds = .max }
-        let verified = LogRetention.deletableCount(
-            known, activeByteCount: segments.active.byteCount, logStartOffset: logStartOffset,
-            highWatermark: highWatermark, now: now, configuration: configuration)
-        for index in unverified where index >= verified { segments[index].suspect() }
-        return verified
-    }
-
-    /// Logs a warning if a segment's file is older than `retention.ms` but the segment has a record timestamp
-    /// in the future. Retention then deletes neither this segment nor any later one.
-    private func warnOfFuture(_ segment: LogRetention.Segment, written: Int64, _ now: Timestamp) {
-        let time = configuration.retentionMilliseconds
-        guard configuration.cleanupPolicy.contains(.delete), time >= 0,
-            segment.newestMilliseconds > now.rawValue,
-            now.rawValue.subtractingSaturated(written) > time
-        else { return }
-        logger.log(
-            .warn, "segments kept because of a record timestamp in the future",
-            [
-                LogField("partition", partition), LogField("segment", segment.baseOffset),
-                LogField(
-                    "timestamp",
-                    CalendarTime.text(ofMilliseconds: segment.newestMilliseconds)
-                        ?? "\(segment.newestMilliseconds)"),
-            ])
-    }
-
-    func newestMilliseconds(of segment: LogSegment) throws -> Int64 {
-        // The newest record may be among the damaged ones.
-        if !segment.health.faults.isEmpty, segment.health.digests == nil {
-            return segment.createdMilliseconds
-        }
-        if let largest = try segment.largestTimestamp(), largest.timestamp.rawValue >= 0 {
-            return largest.timestamp.rawValue
-        }
-        return segment.createdMilliseconds
     }
 
     private func rollIfExpired(now: Timestamp) throws {
@@ -157,7 +49,7 @@ extension PartitionLog {
         // batches.
         guard time >= 0, active.byteCount > 0,
             cutTarget == nil, commit.queuedEndOffset == highWatermark,
-            now.rawValue.subtractingSaturated(try newestMilliseconds(of: active)) > time
+            now.rawValue.subtractingSaturated(try active.newestMilliseconds()) > time
         else { return }
         try roll(now: now)
     }
@@ -177,7 +69,7 @@ extension PartitionLog {
         // Cancel a running compaction, because it reads the segments that are about to be deleted.
         cancelCleaning()
         let deleted = segments.removeFirst(count)
-        let (bases, newestSnapshot) = (deleted.map(\.baseOffset), snapshotOffset)
+        let (bases, newestSnapshot) = (deleted.map(\.baseOffset), snapshots.newestOffset)
         let renamedCount = Locked(0)
         let isRolling = commit.hasUnsyncedFiles
         let work = { @Sendable (place: LogPlace) in
@@ -191,7 +83,7 @@ extension PartitionLog {
                 try names.sync()
                 renamedCount.withLock { $0 += 1 }
             }
-            try SegmentSwap.removeSnapshots(below: newStart, keeping: newestSnapshot, in: place)
+            try place.removeSnapshots { $0 < newStart && $0 != newestSnapshot }
         }
         try startFileWork("retention", work) { [self] error in
             noteSetAside(renamedCount.withLock { $0 }, of: deleted)
@@ -205,9 +97,7 @@ extension PartitionLog {
         guard count > 0 else { return }
         let due = lane.monotonicMilliseconds.addingSaturated(
             UInt64(max(0, configuration.fileDeleteDelayMilliseconds)))
-        for segment in deleted[..<count] {
-            deletedFiles.add(DeletedFiles.Entry(segment: segment, dueMilliseconds: due))
-        }
+        for segment in deleted[..<count] { deletedFiles.add(segment, dueMilliseconds: due) }
         logger.log(
             .info, "segments deleted",
             [
@@ -224,16 +114,58 @@ extension PartitionLog {
 
     /// Returns the due file removals as jobs for any thread, because removing a large file is slow.
     func takeDeletedFiles(all: Bool = false) -> [FileRemoval] {
-        deletedFiles.takeDue(at: all ? UInt64.max : lane.monotonicMilliseconds).map { entry in
-            let base = entry.segment.baseOffset
-            let path = place.filePath(.log, base, suffix: .deleted)
-            // Reusing the file for a new segment overwrites it, so no reader may still hold it.
-            let isUnused = entry.segment.releaseFileIsUnused()
-            return FileRemoval(
-                directory: directory,
-                indexPaths: [LogFileKind.offsetIndex, .timeIndex, .transactionIndex].map {
-                    place.filePath($0, base, suffix: .deleted)
-                }, path: path, claim: isUnused ? directory.recycledFiles.claim(path) : nil)
+        deletedFiles.takeDue(at: all ? UInt64.max : lane.monotonicMilliseconds, in: place)
+    }
+
+    /// Predicts the segment that retention deletes next, assuming no appends, setting changes or
+    /// DeleteRecords. Nil if the log is empty or has no retention limit.
+    public func nextDeletion() throws(LogError) -> NextDeletion? {
+        try checkUsable()
+        guard let oldest = segments.first, oldest.byteCount > 0 else { return nil }
+        let newest: Int64
+        do {
+            newest = try oldest.newestMilliseconds()
+        } catch {
+            throw LogError(reading: error)
+        }
+        let endOffset = segments.count > 1 ? segments[1].baseOffset : logEndOffset
+        return NextDeletion(
+            oldest.baseOffset..<endOffset, byteCount: oldest.byteCount, newestMilliseconds: newest,
+            laterByteCount: byteCount - oldest.byteCount, configuration.retention)
+    }
+
+    // MARK: The log start offset
+
+    /// Advances the log start offset. Earlier records become unreadable at once, and `deleteOldSegments`
+    /// later deletes their segments. Durable with the next checkpoint of log start offsets.
+    public func advanceLogStart(to offset: Offset) throws(LogError) {
+        try checkUsable()
+        guard offset <= highWatermark else {
+            throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: highWatermark)
+        }
+        guard offset > logStartOffset else { return }
+        logStartOffset = offset
+        producers.truncateHead(to: offset)
+    }
+
+    /// The log start offset that a follower tells its leader, which then responds to DeleteRecords.
+    public var confirmedLogStartOffset: Offset { checkpointed.confirmed(logStart: logStartOffset) }
+
+    /// Advances the log start offset, and writes it as file work. It does nothing during an earlier write.
+    /// The observer hears of the write's end.
+    public func advanceLogStartDurably(to offset: Offset) throws(LogError) {
+        let before = logStartOffset
+        guard offset > before, !checkpointed.isWritingLogStart else { return }
+        try advanceLogStart(to: offset)
+        // The controller stores where a tiered partition starts.
+        guard !isTiered, let write = (recoveryPointKeeper as? LogManager)?.noteLogStart(of: self) else {
+            return
+        }
+        checkpointed.beginLogStartWrite(from: before)
+        // On a full disk the offset is confirmed all the same, because the deletion is what frees space.
+        try startFileWork("log start offset", { _ in try write.write() }) { [self] _ in
+            checkpointed.endLogStartWrite()
+            afterFileWork { [self] in if !isClosed { observer?.logAdvanced(self) } }
         }
     }
 }

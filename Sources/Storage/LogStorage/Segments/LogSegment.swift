@@ -469,4 +469,19 @@ final class LogSegment {
         openedFile = nil
         return isKnownUniquelyReferenced(&file)
     }
+
+    /// The time from which retention counts.
+    func newestMilliseconds() throws -> Int64 {
+        // The newest record may be among the damaged ones.
+        if !health.faults.isEmpty, health.digests == nil { return createdMilliseconds }
+        if let largest = try largestTimestamp(), largest.timestamp.rawValue >= 0 {
+            return largest.timestamp.rawValue
+        }
+        return createdMilliseconds
+    }
+
+    func oldestMilliseconds() throws -> Int64? {
+        if firstTimestamp == nil { try loadFirstTimestamp() }
+        return firstTimestamp?.rawValue
+    }
 }

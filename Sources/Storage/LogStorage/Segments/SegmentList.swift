@@ -1,5 +1,6 @@
 internal import Base
 internal import RecordFormat
+internal import SystemIO
 
 /// The segments of a log in the order of their base offsets; never empty once the log is open. The last is
 /// the active one.
@@ -60,4 +61,23 @@ struct SegmentList {
 
     /// Bytes of valid batches in all segments.
     var byteCount: Int64 { all.reduce(0) { $0 + $1.byteCount } }
+
+    /// Loads the largest timestamps that are unknown; see `PartitionLog.requireTimestamps`.
+    func requireTimestamps(_ access: DiskAccess) throws(LogError) {
+        let unknown = all.filter {
+            $0.isSealed && $0.byteCount > 0 && $0.knownLargestTimestamp == nil && $0.openedTimeIndex == nil
+        }
+        let closed = unknown.filter { !$0.cache.trusts(.files, access) }
+        guard closed.isEmpty else {
+            throw .notInMemory(DiskRead(closed.flatMap(\.stepsToOpen), for: .files, of: closed))
+        }
+        for segment in unknown {
+            do throws(LogError) {
+                try segment.beginRead(access)
+                _ = try segment.largestTimestamp()
+            } catch {
+                if case .notInMemory = error { throw error }
+            }
+        }
+    }
 }

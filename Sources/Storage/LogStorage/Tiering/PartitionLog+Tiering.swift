@@ -46,12 +46,10 @@ extension PartitionLog {
         try truncateFullyAndStart(at: offset)
         if entries.isEmpty { return }
         producers.load(entries, endOffset: offset, now: lane.now)
-        do throws(IOError) {
+        try directory.writing {
             let names = try place.openDirectory()
             try writeProducerSnapshot(at: offset, sync: true)
             try names.sync()
-        } catch {
-            throw directory.writeFailed(error)
         }
     }
 
@@ -60,7 +58,7 @@ extension PartitionLog {
         let start = min(max(configuration.remoteTier?.endOffset ?? .zero, logStartOffset), logEndOffset)
         let hasTimes = (try? checkUsable()) != nil && (try? requireTimestamps(access)) != nil
         func part(_ segment: LogSegment, end: Offset) -> LogTail.Segment {
-            let newest = hasTimes ? try? newestMilliseconds(of: segment) : nil
+            let newest = hasTimes ? try? segment.newestMilliseconds() : nil
             var part = LogTail.Segment(
                 min(max(start, segment.baseOffset), end)..<end, byteCount: segment.byteCount,
                 newestMilliseconds: newest ?? .max, createdMilliseconds: segment.createdMilliseconds)

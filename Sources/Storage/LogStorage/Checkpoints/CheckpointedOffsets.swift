@@ -1,0 +1,46 @@
+public import RecordFormat
+
+/// The offsets of a log that a checkpoint stores. Recovery does not scan below `recoveryPoint`.
+public struct RecoveryPoint: Sendable, Equatable {
+    public let recoveryPoint: Offset
+    public let logStartOffset: Offset
+}
+
+/// What the checkpoint files say about one log, and what they are about to say.
+struct CheckpointedOffsets {
+    /// The recovery point in the checkpoint file is at least this offset. Compaction stays below it. Above
+    /// the recovery point, recovery would mistake the offset gaps that compaction leaves for lost records.
+    private(set) var recoveryPoint: Offset
+    /// The log start offset in the checkpoint file is at least this offset. So records below it stay deleted
+    /// after a crash.
+    private(set) var logStartOffset: Offset
+    /// The next write of the checkpoint file will store a log start offset of at least this value.
+    private(set) var notedLogStartOffset: Offset
+    /// Where the log started before `advanceLogStartDurably`, while that call's write is in progress.
+    private var logStartBeforeWrite: Offset?
+
+    init(recoveryPoint: Offset, logStartOffset start: Offset) {
+        (self.recoveryPoint, logStartOffset, notedLogStartOffset) = (recoveryPoint, start, start)
+    }
+
+    mutating func noteWritten(_ point: RecoveryPoint) {
+        (recoveryPoint, logStartOffset) = (point.recoveryPoint, point.logStartOffset)
+    }
+
+    mutating func noteWritten(logStart: Offset) {
+        (logStartOffset, notedLogStartOffset) = (logStart, logStart)
+    }
+
+    mutating func noteTruncation(to offset: Offset) { recoveryPoint = min(recoveryPoint, offset) }
+
+    /// - Returns: the log start offset for the next write, which is never below one that was noted before.
+    mutating func noteLogStart(_ offset: Offset) -> Offset {
+        notedLogStartOffset = max(notedLogStartOffset, offset)
+        return notedLogStartOffset
+    }
+
+    var isWritingLogStart: Bool { logStartBeforeWrite != nil }
+    mutating func beginLogStartWrite(from offset: Offset) { logStartBeforeWrite = offset }
+    mutating func endLogStartWrite() { logStartBeforeWrite = nil }
+    func confirmed(logStart: Offset) -> Offset { min(logStartBeforeWrite ?? logStart, logStart) }
+}
