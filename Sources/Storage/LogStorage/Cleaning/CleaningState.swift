@@ -1,0 +1,75 @@
+// Compaction *purges* (removes) a tombstone or a transaction marker once `delete.retention.ms` has passed. A
+// follower that has the older records but has not yet fetched the purged one would keep a deleted key, or an
+// open transaction, forever. So the log stores the *purged end offset*, below which such records may be
+// missing. The leader makes a follower whose log ends below that offset copy the whole log again
+// (docs/decisions/0032-a-follower-behind-a-purge-copies-the-log-again.md).
+//
+// The file `.dmq_purgedoffset` in the log's directory holds that offset: a decimal number and a line feed.
+// The file is synced before any record is purged. If it is missing or invalid, the offset up to which the log
+// is compacted is used instead, because Kafka and earlier dmq releases may have purged anything below that.
+
+internal import Base
+internal import RecordFormat
+internal import SystemIO
+
+/// The compaction state of one log.
+struct CleaningState {
+    /// The offset up to which the log is compacted: below it, no key occurs twice.
+    private(set) var firstDirtyOffset = Offset.zero
+    /// The cancellation flag of the running compaction round; nil if none is running.
+    private(set) var cancellation: CleaningCancellation?
+    /// The error that has stopped compaction of this log until the next restart.
+    private(set) var uncleanableReason: String?
+
+    mutating func restore(_ offset: Offset) { firstDirtyOffset = offset }
+
+    mutating func noteCleaned(upTo offset: Offset) { firstDirtyOffset = max(firstDirtyOffset, offset) }
+
+    /// Lowers `firstDirtyOffset` after a truncation, because the offsets are reused for uncompacted records.
+    mutating func noteTruncation(to offset: Offset) { firstDirtyOffset = min(firstDirtyOffset, offset) }
+
+    mutating func beginRound() -> CleaningCancellation {
+        let made = CleaningCancellation()
+        cancellation = made
+        return made
+    }
+
+    /// - Returns: false if the round of `plan` is not the running one.
+    mutating func endRound(of plan: CleanerPlan, because error: CleaningError? = nil) -> Bool {
+        guard cancellation === plan.cancellation else { return false }
+        cancellation = nil
+        if case .cancelled = error { return true }
+        if let error, !error.isPassing { uncleanableReason = "\(error)" }
+        return true
+    }
+
+    mutating func cancelRound() { cancellation.take()?.cancel() }
+    mutating func noteRepaired() { uncleanableReason = nil }
+}
+
+extension LogRecovery {
+    /// Reads the offset below which compaction may have removed tombstones and markers. If its file is
+    /// missing or invalid, returns the offset up to which the log is compacted.
+    func readPurgedEndOffset() throws -> Offset {
+        let stored = try storedPurgedEndOffset()
+        guard let inventory = audit.inventory, !inventory.segments.isEmpty else { return stored }
+        // After a crash the file may be newer than the inventory.
+        let recorded = inventory.purgedEndOffset
+        let offset =
+            opening.wasShutDownCleanly ? recorded : max(stored, min(recorded, opening.recoveryPoint ?? .zero))
+        if offset != stored, entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) {
+            // If this fails, the inventory still has the offset.
+            try? place.write(purgedEndOffset: offset)
+        }
+        return offset
+    }
+
+    private func storedPurgedEndOffset() throws(StateFileError) -> Offset {
+        let assumed = min(opening.cleanerOffset ?? .zero, log.logEndOffset)
+        guard entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) else { return assumed }
+        let path = LogLayout.path(place.path, LogLayout.purgedOffsetFile)
+        if let offset = try NumberFile.read(path, fileSystem) { return Offset(offset) }
+        logger.log(.warn, "purged offset unreadable, the cleaner offset is used", [LogField("path", path)])
+        return assumed
+    }
+}
