@@ -19,26 +19,16 @@ extension PartitionLog {
         invariant(
             producers.mapEndOffset <= offset,
             "the producer state ends at \(producers.mapEndOffset), the log at \(offset)")
-        let bytes = ProducerSnapshotFile.encode(producers)
-        let path = place.filePath(.producerSnapshot, offset)
-        let file = try place.fileSystem.open(path, .createOrOpen)
-        try file.truncate(to: 0)
-        try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
-        if sync { try file.sync(.data) }
+        try place.writeSnapshot(of: producers, at: offset, sync: sync)
         noteSnapshot(at: offset)
     }
 
     /// Syncs the first producer snapshot from `offset` on, as file work. A roll does not sync its snapshot,
     /// so without the earlier segments a power loss would let a producer's retry append its batch again.
-    /// - Parameter then: called after a failure too.
+    /// - Parameter then: called on a full disk too, where the deletion is what frees space; not after other
+    ///   failures.
     func syncProducerState(from offset: Offset, then: @escaping () -> Void) throws(LogError) {
         guard producers.count > 0 else { return then() }
-        if snapshotOffset ?? .zero < offset, cutTarget == nil, writtenEndOffset == logEndOffset {
-            // An earlier power loss has taken the roll's snapshot.
-            do { try writeProducerSnapshot(at: logEndOffset, sync: false) } catch {
-                _ = directory.writeFailed(error)
-            }
-        }
         let work = { @Sendable (place: LogPlace) in
             let later = try place.snapshotOffsets().filter { $0 >= offset }.sorted(by: <)
             guard let first = try later.first(where: { try place.readSnapshot(at: $0) != nil }) else {
@@ -47,7 +37,12 @@ extension PartitionLog {
             try place.fileSystem.open(place.filePath(.producerSnapshot, first), .readWrite).sync(.data)
             try place.openDirectory().sync()
         }
-        try startFileWork("producer snapshot", work) { _ in then() }
+        try startFileWork("producer snapshot", work) { error in
+            switch error {
+            case nil, .noSpace: then()
+            default: break
+            }
+        }
     }
 
     /// Records that a producer snapshot was written at `offset`. Marks the previous snapshot for removal, so

@@ -47,11 +47,25 @@ struct ProducerStateBuilder {
                 try replay(
                     segments[index], from: from, to: min(endOffset, next), rebuildFrom: rebuildFrom,
                     into: &result.producers)
+                if rebuildFrom != nil, index + 1 < segments.count, next <= endOffset,
+                    result.doubtfulOffset == nil
+                {
+                    restoreSnapshot(of: result.producers, at: next)
+                }
             }
         } catch {
             throw LogError(reading: error)
         }
         return result
+    }
+
+    /// Writes the snapshot of a roll again that a power loss has taken: it is all that remains of the
+    /// producers when the earlier segments are deleted. Recovery goes on without it on a full disk.
+    private func restoreSnapshot(of producers: ProducerStates, at offset: Offset) {
+        guard producers.count > 0, !configuration.cleanupPolicy.contains(.compact),
+            (try? place.readSnapshot(at: offset)) == nil
+        else { return }
+        try? place.writeSnapshot(of: producers, at: offset, sync: false)
     }
 
     private func newestSnapshot(
@@ -161,6 +175,13 @@ extension LogPlace {
     func snapshotOffsets() throws(IOError) -> [Offset] {
         try fileSystem.contents(ofDirectory: path).compactMap { LogLayout.parse(fileName: $0.name) }
             .filter { $0.kind == .producerSnapshot && $0.suffix == nil }.map(\.baseOffset)
+    }
+
+    func writeSnapshot(of producers: ProducerStates, at offset: Offset, sync: Bool) throws(IOError) {
+        let file = try fileSystem.open(filePath(.producerSnapshot, offset), .createOrOpen)
+        try file.truncate(to: 0)
+        try file.write([BufferSlice(IOBuffer(copying: ProducerSnapshotFile.encode(producers)))], at: 0)
+        if sync { try file.sync(.data) }
     }
 
     /// Reads a producer snapshot; nil if it is missing or damaged.

@@ -60,6 +60,7 @@ struct LogStartWriteTests {
         try log.advanceHighWatermark(to: Offset(90))
         try log.advanceLogStart(to: Offset(80))
         #expect(node.manager.deleteOldSegments() > 0)
+        try log.truncate(to: Offset(90))
         try node.restart(power: true)
         #expect(try isDuplicate())
     }
