@@ -64,8 +64,7 @@ struct ShareConsumerTests {
     }
 
     @Test func `the worker of the manual gets through a burst, a slow job and a kill`() async throws {
-        try await withQueue(count: 50, settings: [("share.record.lock.duration.ms", .set("3s"))]) {
-            client, broker in
+        try await withQueue(count: 50) { client, broker in
             @Sendable func work(_ client: Client, run: (ShareRecord) async -> Bool) async throws {
                 var configuration = ShareConsumerConfiguration(groupID: "workers", topics: ["jobs"])
                 configuration.maximumRecordCount = 1
@@ -85,14 +84,13 @@ struct ShareConsumerTests {
                 Task {
                     try await work(client) { job in
                         report.yield(job.value?.first ?? .max)
-                        if job.value == [1] { try? await Task.sleep(for: .seconds(5)) }
+                        // The slow job ends only when all others have.
+                        while job.value == [1], (try? await progress(client))?.lag ?? 1 > 1 {}
                         return true
                     }
                 }
             }
-            while try await progress(client)?.startOffset != Offset(50) {
-                try await Task.sleep(for: .milliseconds(50))
-            }
+            while try await progress(client)?.startOffset != Offset(50) {}
             for task in tasks {
                 task.cancel()
                 _ = await task.result

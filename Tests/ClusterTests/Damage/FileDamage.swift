@@ -54,8 +54,8 @@ enum FileDamage: CaseIterable {
             // A base offset that moves within a gap of compaction cannot be told from a true one.
             let isDense = zip(headers, headers.dropFirst()).allSatisfy { $0.nextOffset == $1.baseOffset }
             let hasGaps = !isDense || headers[0].baseOffset != file.baseOffset
-            // Scripts trim the first batch, and a log forgets the leader epochs below its start.
-            let count = headers[index].baseOffset == .zero ? 12 : Self.uncheckedByteCount
+            // Scripts trim two records, and a log forgets the leader epochs below its start.
+            let count = headers[index].baseOffset < Offset(2) ? 12 : Self.uncheckedByteCount
             return batch.prefix(count).dropFirst(hasGaps ? 8 : 0)
         case .bodyBit: return batch.dropFirst(Self.uncheckedByteCount)
         // A cut between two batches leaves a well-formed file.
