@@ -27,15 +27,10 @@ extension PartitionLog {
 
     /// Syncs the first producer snapshot from `offset` on, as file work. A roll does not sync its snapshot,
     /// so without the earlier segments a power loss would let a producer's retry append its batch again.
-    /// - Parameter then: called after a failure too.
+    /// - Parameter then: called on a full disk too, where the deletion is what frees space; not after other
+    ///   failures.
     func syncProducerState(from offset: Offset, then: @escaping () -> Void) throws(LogError) {
         guard producers.count > 0 else { return then() }
-        if snapshots.newestOffset ?? .zero < offset, cutTarget == nil, writtenEndOffset == logEndOffset {
-            // An earlier power loss has taken the roll's snapshot.
-            do { try writeProducerSnapshot(at: logEndOffset, sync: false) } catch {
-                _ = directory.writeFailed(error)
-            }
-        }
         let work = { @Sendable (place: LogPlace) in
             let later = try place.snapshotOffsets().filter { $0 >= offset }.sorted(by: <)
             guard let first = try later.first(where: { try place.readSnapshot(at: $0) != nil }) else {
@@ -44,7 +39,12 @@ extension PartitionLog {
             try place.fileSystem.open(place.filePath(.producerSnapshot, first), .readWrite).sync(.data)
             try place.openDirectory().sync()
         }
-        try startFileWork("producer snapshot", work) { _ in then() }
+        try startFileWork("producer snapshot", work) { error in
+            switch error {
+            case nil, .noSpace: then()
+            default: break
+            }
+        }
     }
 
     /// Starts removing the producer snapshots that newer ones have superseded.

@@ -47,11 +47,25 @@ struct ProducerStateBuilder {
                 try replay(
                     segments[index], from: from, to: min(endOffset, next), rebuildFrom: rebuildFrom,
                     into: &result.producers)
+                if rebuildFrom != nil, index + 1 < segments.count, next <= endOffset,
+                    result.doubtfulOffset == nil
+                {
+                    restoreSnapshot(of: result.producers, at: next)
+                }
             }
         } catch {
             throw LogError(reading: error)
         }
         return result
+    }
+
+    /// Writes the snapshot of a roll again that a power loss has taken: it is all that remains of the
+    /// producers when the earlier segments are deleted. Recovery goes on without it on a full disk.
+    private func restoreSnapshot(of producers: ProducerStates, at offset: Offset) {
+        guard producers.count > 0, !configuration.cleanupPolicy.contains(.compact),
+            (try? place.readSnapshot(at: offset)) == nil
+        else { return }
+        try? SnapshotDraft(of: producers, at: offset, in: place, suffix: "").write(sync: false)
     }
 
     private func newestSnapshot(
