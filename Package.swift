@@ -32,7 +32,7 @@ let linesOnly: [SwiftSetting] = [
 /// For all modules of the product.
 let common = strict + unchecked + linesOnly
 
-/// The trait of each system library that a program can do without. docs/client.md describes them.
+/// The trait of each system library that a program can do without. docs/using/client.md describes them.
 let traits = ["CZlib": "Gzip", "CSnappy": "Snappy", "CLZ4": "LZ4", "CZstd": "Zstd", "CLiburing": "IOUring"]
 
 /// The default trait defines the conditions of the others instead of enabling them: SwiftPM passes several
@@ -83,7 +83,7 @@ let fuzzers: Target =
         name: "dmq-fuzz", dependencies: fuzzerDependencies, path: "Tests/FuzzTests",
         exclude: ["FuzzHarnessTests.swift"], swiftSettings: strict)
 
-/// Places targets in the folder of their layer. docs/architecture.md describes the layers.
+/// Places targets in the folder of their layer. docs/internals/architecture.md describes the layers.
 func layer(_ name: String, _ targets: Target...) -> [Target] {
     for target in targets { target.path = "Sources/\(name)/\(target.name)" }
     return targets

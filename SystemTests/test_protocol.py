@@ -72,7 +72,7 @@ def test_the_manual_lists_the_versions_that_are_served(system):
     broker = system.broker({"dmq.otlp.endpoint": f"http://{collector.address}"})
     listed = iter_unpack(">hhh", request(broker.address, 18, 0, b"")[6:])
     served = {key: f"{first}-{last}" if first < last else f"{first}" for key, first, last in listed}
-    page = (ROOT / "docs/compatibility.md").read_text()
+    page = (ROOT / "docs/reference/compatibility.md").read_text()
     rows = {int(key): row for key, *row in re.findall(r"^\| (\d+) \| (\w+) \| (\S+) \|", page, re.M)}
     assert list(rows) == list(range(len(rows)))
     # dmq's own APIs begin at 200.
@@ -85,7 +85,7 @@ def test_the_manual_lists_the_versions_that_are_served(system):
 
 
 def test_the_manual_lists_the_versions_of_the_tested_clients():
-    page = (ROOT / "docs/compatibility.md").read_text()
+    page = (ROOT / "docs/reference/compatibility.md").read_text()
     pinned = dict(re.findall(r"(\S+)==(\S+)", (ROOT / "tools/python-environment").read_text()))
     pinned.update(re.findall(r"(kafka-clients)-([\d.]+)", (ROOT / "tools/java-client").read_text()))
     for name in ("kafka-clients", "confluent-kafka", "kafka-python", "aiokafka", "kio"):

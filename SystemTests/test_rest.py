@@ -109,13 +109,13 @@ def test_disabled_http_is_answered_with_404(system):
 
 def numeric_http_settings():
     """Minimum and maximum of each, from the page that is generated from the table of settings."""
-    page = (ROOT / "docs/configuration.md").read_text()
+    page = (ROOT / "docs/reference/configuration.md").read_text()
     bounds = {}
     for name, kind, rest in re.findall(r"^\| `(dmq\.http\.\S+)` \|[^|]*\| (int|long)\b([^|]*)", page, re.M):
         found = re.search(r"(-?\d+) \.\.\. (\d+) $|at least (-?\d+) $", rest)
         assert found, f"the bounds of {name} are not understood: {rest}"
         bounds[name] = (found[1] or found[3], found[2] or str(2 ** (63 if kind == "long" else 31) - 1))
-    assert bounds, "docs/configuration.md has no numeric settings of HTTP"
+    assert bounds, "docs/reference/configuration.md has no numeric settings of HTTP"
     return bounds
 
 

@@ -5,7 +5,7 @@
 
 PROGRAMS is the directory with the built programs, HOST:PORT a broker of that build.
 
-test_earlier_releases.py calls it; docs/testing.md tells how a release is added. Additions are no difference.
+test_earlier_releases.py calls it; docs/internals/testing.md tells how a release is added. Additions are no difference.
 """
 
 import json

@@ -7,7 +7,7 @@
 SCRATCH is an empty directory. The three nodes are killed after a change of leaders. They have replicated
 transactions, a user, access control entries, a quota and a group.
 
-test_earlier_releases.py calls it; docs/testing.md tells how a release is added.
+test_earlier_releases.py calls it; docs/internals/testing.md tells how a release is added.
 """
 
 import atexit

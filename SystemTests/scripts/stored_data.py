@@ -6,7 +6,7 @@
     stored_data.py pack DIRECTORY ARCHIVE       packs a data directory (.tar.zst)
     stored_data.py unpack ARCHIVE DIRECTORY     unpacks it into a new directory
 
-test_earlier_releases.py calls them; docs/testing.md tells how a release is added.
+test_earlier_releases.py calls them; docs/internals/testing.md tells how a release is added.
 """
 
 import base64

@@ -26,7 +26,7 @@ struct KafkaRelease: Sendable, CustomTestStringConvertible {
         0: 3, 1: 0, 2: 0, 3: 2, 4: 0, 5: 2, 7: 0, 8: 0, 9: 0, 10: 0, 11: 0, 12: 0, 14: 0, 15: 0, 17: 2,
         18: 0, 19: 0, 20: 0, 21: 0, 22: 0, 23: 0, 24: 0, 25: 0, 26: 0, 27: 0,
     ]
-    /// Those that docs/on-disk-format.md names.
+    /// Those that docs/reference/on-disk-format.md names.
     static let all = [
         KafkaRelease(
             name: "3.9", metadataVersions: 1...21, features: ["kraft.version": 1, "transaction.version": 0],

@@ -4,10 +4,10 @@ import Testing
 
 @Suite struct SettingsPageTests {
     private static let path = URL(filePath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../docs/configuration.md")
+        .appending(path: "../../docs/reference/configuration.md")
 
     /// With `DMQ_REWRITE_PAGES` set the page is written anew, which is what tools/configuration does.
-    @Test("docs/configuration.md has the tables as they are now; tools/configuration writes them")
+    @Test("docs/reference/configuration.md has the tables as they are now; tools/configuration writes them")
     func current() throws {
         let page = try String(contentsOf: Self.path, encoding: .utf8)
         let updated = SettingsPage.updated(page)

@@ -14,12 +14,12 @@ func commitFaults(_ files: [ProjectFile]) -> [Fault] {
     }
 }
 
-/// Recorded releases that docs/upgrades.md does not list, and listed ones that `--version` could not tell
-/// from this build.
+/// Recorded releases that docs/operating/upgrades.md does not list, and listed ones that `--version` could
+/// not tell from this build.
 func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     func text(_ path: String) -> String { files.first { $0.path == path }?.text ?? "" }
     func numbers(_ version: Substring) -> [Int] { version.split(separator: ".").compactMap { Int($0) } }
-    let (source, page) = ("Sources/Support/Base/Release.swift", "docs/upgrades.md")
+    let (source, page) = ("Sources/Support/Base/Release.swift", "docs/operating/upgrades.md")
     let current = text(source).firstMatch(of: /version = "([0-9.]+)"/)?.1 ?? ""
     let listed = text(page).matches(of: /(?m)^\| ([0-9.]+) \| `([0-9a-f]+)` \|/)
     let unlisted = recordedCommits(files).subtracting(listed.map(\.2)).sorted().map {
@@ -42,7 +42,7 @@ func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     func commits() {
         expectNone(commitFaults(Repository.files))
         let files = [
-            ProjectFile(path: "docs/upgrades.md", text: "| 0.9.0 | `abc` | first |\nsince abc\nsince 0.9.0"),
+            ProjectFile(path: "docs/a.md", text: "| 0.9.0 | `abc` | first |\nsince abc\nsince 0.9.0"),
             ProjectFile(path: "SystemTests/Released/abc/expected.json", text: ""),
         ]
         #expect(commitFaults(files).map(\.line) == [2])
@@ -53,12 +53,12 @@ func versionFaults(_ files: [ProjectFile]) -> [Fault] {
         func faults(_ version: String, recorded: String) -> [String] {
             versionFaults([
                 ProjectFile(path: "Sources/Support/Base/Release.swift", text: "let version = \"\(version)\""),
-                ProjectFile(path: "docs/upgrades.md", text: "| 0.9.0 | `abc` | first |"),
+                ProjectFile(path: "docs/operating/upgrades.md", text: "| 0.9.0 | `abc` | first |"),
                 ProjectFile(path: "SystemTests/Released/\(recorded)/expected.json", text: ""),
             ]).map(\.path)
         }
         #expect(faults("0.10.0", recorded: "abc") == [])
         #expect(faults("0.9.0", recorded: "abc") == ["Sources/Support/Base/Release.swift"])
-        #expect(faults("0.10.0", recorded: "def") == ["docs/upgrades.md"])
+        #expect(faults("0.10.0", recorded: "def") == ["docs/operating/upgrades.md"])
     }
 }

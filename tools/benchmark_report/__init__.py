@@ -1,1 +1,1 @@
-"""Runs the benchmarks of docs/benchmarks.md, and writes their tables and charts: `tools/bench report`."""
+"""Runs the benchmarks of the manual, and writes their tables and charts: `tools/bench report`."""

@@ -10,14 +10,14 @@ from .charts import draw_charts
 from .measurements import Measurements, ReportError
 from .pages import fill_blocks
 
-_PAGES = [Path("docs/benchmarks.md"), Path("README.md")]
+_PAGES = [Path("docs/reference/benchmarks.md"), Path("README.md")]
 _RESULTS = Path(".build/benchmark-results.json")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(
         prog="tools/bench report",
-        description="Runs the benchmarks, and rewrites the figures of docs/benchmarks.md and README.md.",
+        description="Runs the benchmarks, and rewrites the figures in the manual and the README.",
     )
     parser.add_argument("--program", type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--directory", type=Path, default=Path("/var/tmp"), help="on the disk to measure")

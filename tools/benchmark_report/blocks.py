@@ -29,6 +29,18 @@ _MEMORY: Metric = ("resident memory", "MiB")
 _START_TIME: Metric = ("start to metadata", "ms")
 _TAKEOVER: Metric = ("leaders moved, broker killed", "ms")
 
+# The words for the JSON keys of `dmq-bench queue`.
+_QUEUE_LABELS = {
+    "recordsPerSecond": "records/s",
+    "ratio": "relative rate",
+    "brokerMicrosecondsPerRecord": "broker's CPU per record, µs",
+    "brokerMiB": "growth of the broker's memory, MiB",
+    "brokerSeconds": "broker's CPU, s",
+    "p50Milliseconds": "lateness p50, ms",
+    "p99Milliseconds": "lateness p99, ms",
+    "maxMilliseconds": "greatest lateness, ms",
+}
+
 
 def _cells(figure: Figure) -> list[str]:
     return [number(figure.value), number(figure.baseline), number(figure.ratio)]
@@ -196,7 +208,8 @@ def _queues(measured: Measurements) -> str:
         members[-1],
         *measured.objects("queue --scenario delayed"),
     ]
-    return _listed(runs, "what")
+    labelled = [{_QUEUE_LABELS.get(name, name): value for name, value in run.items()} for run in runs]
+    return _listed(labelled, "what")
 
 
 def _scrub(measured: Measurements) -> str:
@@ -254,30 +267,7 @@ def _requests(measured: Measurements) -> str:
 
 
 def _headline(measured: Measurements) -> str:
-    def value(run: Comparison, metric: Metric) -> str:
-        return f"{number(run.figure(*metric).value)} {metric[1]}"
-
-    bulk = [
-        ("batches of 64 KiB", "1", measured.comparison(_SYNCED)),
-        ("batches of 600 KiB", "3", measured.comparisons(_REPLICATED)[0]),
-    ]
-    rows = [
-        [load, replicas, run.settings["partitions"], f"{value(run, THROUGHPUT)}, CPU {value(run, _CPU)}"]
-        for load, replicas, run in bulk
-    ]
-    rows += [
-        [f"{int(run.settings['rate']):,} keyed records/s, 5 ms linger", *_counts(run, "nodes", "partitions")]
-        + [f"p50 {value(run, P50)}, p99 {value(run, _P99)}"]
-        for run in measured.comparisons(KEYED_AT_RATE)
-        if run.settings["partitions"] == "1000"
-    ]
-    start = measured.comparison(_START)
-    return (
-        f"{_kafka(measured)} Further loads, with dmq's defaults:\n\n"
-        f"{table(['load', 'replicas', 'partitions', 'result'], rows, text_columns=4)}\n\n"
-        f"An empty broker starts in {value(start, _START_TIME)} and uses {value(start, _MEMORY)} of memory.\n"
-        f"Brokers and load share one disk and {measured.machine}."
-    )
+    return f"{_kafka(measured)}\nBrokers and load share one disk and {measured.machine}."
 
 
 BLOCKS: dict[str, Callable[[Measurements], str]] = {
@@ -285,7 +275,6 @@ BLOCKS: dict[str, Callable[[Measurements], str]] = {
     "keyed-at-rate": _keyed_at_rate,
     "keyed-disk": _keyed_disk,
     "keyed-cloud": _keyed_cloud,
-    "kafka": _kafka,
     "keyed-unlimited": _keyed_unlimited,
     "backfill": _backfill,
     "broker": _broker,

@@ -1,4 +1,4 @@
-"""The charts of docs/benchmarks.md."""
+"""The charts of docs/reference/benchmarks.md."""
 
 from collections.abc import Sequence
 from pathlib import Path

@@ -24,7 +24,7 @@ class ReportTests(unittest.TestCase):
 
     def test_the_pages_have_each_block_once(self):
         names = []
-        for page in ("README.md", "docs/benchmarks.md"):
+        for page in ("README.md", "docs/reference/benchmarks.md"):
             fill_blocks((Path(__file__).parents[2] / page).read_text(encoding="utf-8"), names.append)
         self.assertCountEqual(names, BLOCKS)
 

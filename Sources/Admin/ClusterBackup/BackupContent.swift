@@ -4,7 +4,8 @@ import RecordFormat
 import Security
 internal import TextFormats
 
-/// Everything in a backup but the records, and how far these were copied. docs/backup.md describes its file.
+/// Everything in a backup but the records, and how far these were copied. docs/operating/backup.md describes
+/// its file.
 struct BackupContent {
     /// Changes when an older release could misread a backup.
     static let newestVersion: Int64 = 2

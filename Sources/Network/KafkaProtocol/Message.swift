@@ -28,7 +28,7 @@ public protocol RequestMessage: Message {
     associatedtype Response: ResponseMessage
 
     /// The response that rejects the whole request with an error. Nil if the schema does not say how the
-    /// response reports one, see `from` in docs/wire-protocol.md.
+    /// response reports one, see `from` in docs/reference/wire-protocol.md.
     func errorResponse(_ code: ErrorCode) -> Response?
 }
 

@@ -1,6 +1,6 @@
 internal import Base
 
-/// Generates the tables of docs/configuration.md from the table of settings.
+/// Generates the tables of docs/reference/configuration.md from the table of settings.
 ///
 /// Only the text between a line `<!-- table: NAME -->` and the next line `<!-- end -->` is replaced.
 public enum SettingsPage {

@@ -20,7 +20,7 @@ extension BrokerSettings {
 
     static let mirrors = SettingFamily(
         title: "Mirrors",
-        introduction: "These apply to the cluster that copies. See [Mirrors](mirrors.md).",
+        introduction: "These apply to the cluster that copies. See [Mirrors](../operating/mirrors.md).",
         settings: [
             mirrorMetadataMilliseconds.descriptor, mirrorOffsetsMilliseconds.descriptor,
             mirrorQuietMilliseconds.descriptor, mirrorTimeoutMilliseconds.descriptor,

@@ -56,9 +56,9 @@ extension BrokerSettings {
         title: "TLS",
         introduction: """
             For SSL and SASL_SSL listeners, and for connections to such listeners of other nodes; see
-            [Security](security.md). To set a key for a single listener, prefix it with `listener.name.NAME.`,
-            with the name in lower case. The node reloads changed files while it runs. With the prefix, the
-            locations and types of the stores are *per-broker*.
+            [Security](../operating/security.md). To set a key for a single listener, prefix it with
+            `listener.name.NAME.`, with the name in lower case. The node reloads changed files while it runs.
+            With the prefix, the locations and types of the stores are *per-broker*.
             """,
         settings: tlsSettings)
 

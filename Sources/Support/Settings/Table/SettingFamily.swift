@@ -1,4 +1,4 @@
-/// Related broker settings, which share a heading in docs/configuration.md.
+/// Related broker settings, which share a heading in docs/reference/configuration.md.
 public struct SettingFamily: Sendable {
     public let title: String
     public let introduction: String
@@ -8,7 +8,7 @@ public struct SettingFamily: Sendable {
 /// The broker settings: Kafka's under their usual names, and dmq's own. The broker's defaults for topics are
 /// declared in `TopicSettings`.
 public enum BrokerSettings {
-    /// All families of settings, in the order of docs/configuration.md.
+    /// All families of settings, in the order of docs/reference/configuration.md.
     public static let families: [SettingFamily] = [
         node, network, security, tls, tokens, delegationTokens, access, http, topics, logs, topicDefaults,
         objectStore, tiering, compaction, cluster, balancer, mirrors, groups, queues, transactions, quotas,

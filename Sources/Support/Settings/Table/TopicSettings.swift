@@ -218,7 +218,7 @@ public enum TopicSettings {
         (setting.descriptor, setting.brokerDescriptors)
     }
 
-    /// All topic settings, in the order of docs/configuration.md.
+    /// All topic settings, in the order of docs/reference/configuration.md.
     public static let all: [SettingDescriptor] = table.map(\.0)
     /// The broker settings that provide defaults for topics.
     static let brokerDefaults: [SettingDescriptor] = table.flatMap(\.1)

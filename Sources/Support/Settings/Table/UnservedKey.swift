@@ -59,7 +59,7 @@ public struct UnservedKey: Sendable {
         return best
     }
 
-    /// All unserved keys, in the order of docs/configuration.md.
+    /// All unserved keys, in the order of docs/reference/configuration.md.
     public static let all: [UnservedKey] = guards + machine + security + plugins + past + elsewhere + ofTopics
 
     /// Keys that restrict access. Kafka's built-in classes are accepted, because dmq behaves as they do.
