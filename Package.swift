@@ -374,7 +374,7 @@ let package = Package(
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
                 "ObjectStore", "RemoteLog",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-                "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules",
+                "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules", "Queues",
             ]),
         tests(
             "SimulationTests",

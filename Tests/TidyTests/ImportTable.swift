@@ -255,7 +255,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
             "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-            "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules",
+            "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules", "Queues",
         ], system: testing),
     ModuleRule(
         "SimulationTests", level: testLevel,

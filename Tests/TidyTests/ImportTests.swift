@@ -223,7 +223,7 @@ private func moduleName(_ target: String) -> String { target.replacing("-", with
                 .testTarget(name: "D", dependencies: shared, exclude: ["E"])
                 """)
         #expect(declaredFolders(in: #"library("A"), .target(name: "C", path: "Else")"#).contains("Else"))
-        #expect(declaredFolders(in: #" layer("L", library("A"))"#) == ["Sources/L/A", "Tests/A"])
+        #expect(declaredFolders(in: #"[ layer("L", library("A"))"#) == ["Sources/L/A", "Tests/A"])
         #expect(
             targets == ["A": [], "B": ["A"], "BTests": ["A", "B"], "CX": [], "C": ["A"], "D": ["A", "B"]])
     }

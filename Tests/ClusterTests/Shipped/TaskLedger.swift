@@ -1,6 +1,7 @@
 import Base
 import ClusterMetadata
 import KafkaProtocol
+import Queues
 import RecordFormat
 
 @testable import Broker
@@ -147,7 +148,7 @@ final class TaskLedger {
         -> [ShareFetchRequest.AcknowledgementBatch]
     {
         let request = ShareFetchRequest(
-            groupID: Self.group, memberID: Self.member, shareSessionEpoch: ShareFetchRequest.sessionlessEpoch,
+            groupID: Self.group, memberID: Self.member, shareSessionEpoch: ShareSessions.sessionlessEpoch,
             maxWaitMilliseconds: 20, maxBytes: 1 << 20, maxRecords: 100,
             topics: [.init(topicID: topic, partitions: [partition])])
         return try site.call(request, 2) { [self] answer in

@@ -202,6 +202,8 @@ final class GroupFollower {
     private func copyOffsets(
         _ groups: [SourceGroup], _ round: Round, hasNewReports: Bool = false, _ done: @escaping () -> Void
     ) {
+        // Most rounds change nothing. A plan with the old reports shows that without asking the other
+        // brokers.
         let planned = plan.round(groups, round.view, reports, now: round.start)
         if !hasNewReports, planned.needsReports || round.view.isDraining {
             return target.gatherReports { [self] in

@@ -1,17 +1,12 @@
 internal import Base
 internal import ClusterMetadata
 internal import Coordinators
-public import KafkaProtocol
+internal import KafkaProtocol
 internal import Queues
 internal import RecordFormat
 internal import Security
 internal import Settings
 internal import Transport
-
-extension ShareFetchRequest {
-    /// The session epoch of the REST interface, whose callers acknowledge over any connection and node.
-    public static let sessionlessEpoch = ShareSessions.sessionlessEpoch
-}
 
 /// ShareFetch and ShareAcknowledge, with which the members of share groups get records and settle them.
 enum ShareFetchHandlers {

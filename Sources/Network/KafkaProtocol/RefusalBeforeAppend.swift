@@ -1,5 +1,3 @@
-public import KafkaProtocol
-
 extension ProduceResponse.PartitionProduceResponse {
     /// Whether the broker does not lead the partition, and is certain that it has not appended the records.
     ///
