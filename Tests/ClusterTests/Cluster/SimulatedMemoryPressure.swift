@@ -59,7 +59,7 @@ final class SimulatedMemoryPressure {
     }
 
     private func checkColdRead(of path: String, at position: Int) {
-        if lanes?.all.contains(where: \.coldFetches.isSearching) == true {
+        if lanes?.all.contains(where: { $0.service(FetchService.self).coldFetches.isSearching }) == true {
             simulation.fail("a fetch has searched \(path) at \(position) on the disk")
         }
         for connection in connections {
