@@ -11,6 +11,7 @@ public enum Redrive {
         case gone = "it is deleted or replaced, and has no copy"
         case refused = "its topic refuses it"
 
+        /// The message that says why a letter is skipped.
         public func text(_ letter: DeadLetter) -> String {
             "offset \(letter.offset) of \(letter.partition) is skipped: \(rawValue)"
         }
