@@ -8,7 +8,7 @@ internal import Settings
 struct UploadPace {
     private let client: Client
     private let warn: (String) -> Void
-    /// Of the tiered topics.
+    /// The segment size of each tiered topic, by its name.
     private var segmentByteCounts: NameDictionary<Int64> = [:]
     private var uncheckedByteCount = 0
     private var hasWarned = false

@@ -28,7 +28,7 @@ public final class BucketRestore {
     /// Lets a reclaim drop local records at offsets for which the bucket has records too.
     public var discardsLocalRecords = false
 
-    /// Of the tiered topics.
+    /// The partitions of the tiered topics.
     public private(set) var partitions: [TieredPartition] = []
     public private(set) var topicCount = 0
     public private(set) var groupCount = 0
