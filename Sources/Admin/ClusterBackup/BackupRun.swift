@@ -14,8 +14,8 @@ public final class BackupRun {
     private let folder: BackupFolder
     private let observer: CopyObserver
     private let brokerCount: Int
-    /// The number of replicas that moving partitions will have. They have the old and the new ones meanwhile.
-    private var moves: [TopicPartition: Int] = [:]
+    /// By topic, when the moves have ended. A partition has its old and its new replicas meanwhile.
+    private var replicationFactors: NameDictionary<Int> = [:]
     private var content: BackupContent
     /// The selected topics that exist, and the committed offsets in them.
     private var topics: [TopicDescription] = []
@@ -67,10 +67,8 @@ public final class BackupRun {
             throw CommandFailure(
                 "the backup in \(folder.path) is of \(known); choose another folder for other topics")
         }
-        // The balancer begins and ends moves between any two requests.
-        await noteMoves()
         topics = try await findTopics()
-        await noteMoves()
+        try await readReplicationFactors()
         commits = try await readCommits(Set(topics.map(\.name)))
         try await merge(topics)
     }
@@ -138,9 +136,12 @@ public final class BackupRun {
 
     // MARK: Topics
 
-    private func noteMoves() async {
-        for move in (try? await Admin(sharingTimeoutOf: client).listReassignments()) ?? [] {
-            moves[move.partition] = move.replicas.count - move.removing.count
+    private func readReplicationFactors() async throws {
+        let placement = try await SettledPlacement(
+            of: topics, Admin(sharingTimeoutOf: client), needsMoves: false)
+        for partition in placement.partitions {
+            let topic = partition.place.topic
+            replicationFactors[topic] = max(replicationFactors[topic] ?? 0, partition.target.count)
         }
     }
 
@@ -204,10 +205,7 @@ public final class BackupRun {
                 content.commits.removeAll { $0.partition.topic == topic.name }
             }
             content.topics[place].missingSince = nil
-            let factor = topic.partitions.map { partition in
-                let move = moves[TopicPartition(topic: topic.name, partition: partition.partition)]
-                return move ?? partition.replicas.count
-            }.max()
+            let factor = replicationFactors[topic.name]
             content.topics[place].replicationFactor = brokerCount == 1 && factor == 1 ? nil : factor
             while content.topics[place].partitions.count < topic.partitions.count {
                 let number = Int32(content.topics[place].partitions.count)

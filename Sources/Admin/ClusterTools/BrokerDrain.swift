@@ -2,7 +2,6 @@ internal import Base
 public import ClusterRules
 public import DMQClient
 public import RecordFormat
-internal import SystemIO
 
 /// Moves the replicas of a broker to other brokers, and keeps new ones away from it. The broker may be dead.
 /// The controller carries out the moves, so they continue if the caller ends.
@@ -43,7 +42,6 @@ public struct BrokerDrain: Sendable {
 
     /// The most that a controller lists.
     private static let moveLimit = 10_000
-    private static let readingLimit = 10
 
     /// Plans the moves, and changes nothing.
     /// - Parameter replacement: gets each replica that it does not have yet.
@@ -51,9 +49,8 @@ public struct BrokerDrain: Sendable {
         let brokers = try await admin.describeCluster(includesFenced: true).brokers
         let cordoned = await Cordon.brokers(among: brokers, admin)
         let racks = Cordon.openRacks(brokers, cordoned: cordoned.union([broker]))
-        let (topics, partitions) = try await Self.settledPlacement(admin) {
-            DrainPlan(emptying: broker, onto: replacement, $0, racks: racks).stuck
-        }
+        let topics = try await admin.describeTopics().values.map { try $0.get() }
+        let partitions = try await SettledPlacement(of: topics, admin).partitions
         let registration = brokers.first { $0.id == broker }
         guard registration != nil || topics.replicaCount(on: broker) > 0 else {
             throw CommandFailure("there is no broker \(broker); dmq broker list shows the brokers")
@@ -103,46 +100,11 @@ public struct BrokerDrain: Sendable {
         }
         var targets: [TopicPartition: [Int32]] = [:]
         for partition in partitions {
-            guard let home = homes[partition.place] else { continue }
+            // The controller has planned later than the partitions were read.
+            guard let home = homes[partition.place], !partition.target.contains(home) else { continue }
             targets[partition.place] = partition.target.map { $0 == broker ? home : $0 }
         }
         return targets
-    }
-
-    /// The topics come from a broker, which may still show a move that the controller has completed. Such a
-    /// partition seems to have one more replica, so it counts as stuck only if two readings agree.
-    private static func settledPlacement(
-        _ admin: Admin, stuck: ([DrainPlan.Partition]) -> [TopicPartition]
-    ) async throws -> ([TopicDescription], [DrainPlan.Partition]) {
-        var earlier: [[TopicPartition]] = []
-        while true {
-            // The balancer begins and ends moves between any two requests.
-            let before = try await admin.listReassignments()
-            let topics = try await admin.describeTopics().values.map { try $0.get() }
-            let partitions = partitions(of: topics, try await admin.listReassignments() + before)
-            let found = stuck(partitions)
-            if found.isEmpty || found == earlier.last || earlier.count == readingLimit {
-                return (topics, partitions)
-            }
-            earlier.append(found)
-            Pause().wait(nanoseconds: .nanoseconds(milliseconds: 500))
-        }
-    }
-
-    /// - Parameter moves: the newest first.
-    private static func partitions(
-        of topics: [TopicDescription], _ moves: [OngoingReassignment]
-    ) -> [DrainPlan.Partition] {
-        let moving = Dictionary(moves.map { ($0.partition, $0) }, uniquingKeysWith: { first, _ in first })
-        return topics.sorted { $0.name < $1.name }.flatMap { topic in
-            topic.partitions.map { partition in
-                let place = TopicPartition(topic: topic.name, partition: partition.partition)
-                return DrainPlan.Partition(
-                    place: place, replicas: moving[place]?.replicas ?? partition.replicas,
-                    removing: moving[place]?.removing ?? [],
-                    hasLeader: partition.leader != nil)
-            }
-        }
     }
 
     /// Begins the moves. A broker that runs is cordoned, unless it is being replaced: the cordon would stay
