@@ -26,6 +26,13 @@ public protocol RecoveryPointKeeper: AnyObject {
     func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) throws(LogError)
     /// On return the checkpoint on disk says that `log` starts at `offset`.
     func writeLogStart(of log: PartitionLog, at offset: Offset) throws(LogError)
+    /// Prepares a write of the log's start offset, for another thread. Nil if there is nothing to write.
+    func noteLogStart(of log: PartitionLog) -> LogStartWrite?
+}
+
+extension RecoveryPointKeeper {
+    /// Nil by default, so the offset becomes durable with the keeper's next checkpoint.
+    public func noteLogStart(of log: PartitionLog) -> LogStartWrite? { nil }
 }
 
 /// The durable, ordered log of one partition, and the main entry point of the storage engine.

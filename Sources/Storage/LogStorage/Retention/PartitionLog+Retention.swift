@@ -15,8 +15,11 @@ extension PartitionLog {
         finishFileWork()
         let count = min(limit, try countOldSegments())
         guard count > 0 else { return 0 }
-        try? syncProducerState(from: segments[count].baseOffset) {}
+        var mayDelete = false
+        try? syncProducerState(from: segments[count].baseOffset) { mayDelete = true }
         finishFileWork()
+        try directory.checkOnline()
+        guard mayDelete else { return 0 }
         // Without this record the segments would count as lost. On a full disk they go all the same.
         try? writeLogStart(max(segments[count].baseOffset, logStartOffset, checkpointed.notedLogStartOffset))
         try directory.checkOnline()
@@ -158,9 +161,7 @@ extension PartitionLog {
         guard offset > before, !checkpointed.isWritingLogStart else { return }
         try advanceLogStart(to: offset)
         // The controller stores where a tiered partition starts.
-        guard !isTiered, let write = (recoveryPointKeeper as? LogManager)?.noteLogStart(of: self) else {
-            return
-        }
+        guard !isTiered, let write = recoveryPointKeeper?.noteLogStart(of: self) else { return }
         checkpointed.beginLogStartWrite(from: before)
         // On a full disk the offset is confirmed all the same, because the deletion is what frees space.
         try startFileWork("log start offset", { _ in try write.write() }) { [self] _ in
