@@ -24,7 +24,7 @@ extension BrokerNode {
         BlockingCall.wait { done in
             let isSent = lanes.first.perform { first in
                 var status = ReplicationStatus()
-                for name in names { first.core.countPartitions(ofTopic: name, into: &status) }
+                for name in names { status.countPartitions(ofTopic: name, first.core) }
                 done(status.cluster)
             }
             if !isSent { done(nil) }

@@ -35,7 +35,3 @@ struct GroupClient {
             done: done)
     }
 }
-
-extension RequestContext {
-    var groups: GroupClient { GroupClient(broker: broker) }
-}

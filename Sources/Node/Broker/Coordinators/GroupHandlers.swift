@@ -213,6 +213,8 @@ enum GroupHandlers {
 }
 
 extension RequestContext {
+    var groups: GroupClient { GroupClient(broker: broker) }
+
     /// Asks the coordinator of a group, if the caller may perform the operation on the group.
     func askGroup(
         _ group: String, _ operation: AccessOperation, _ request: GroupRequest,

@@ -149,7 +149,3 @@ extension TransactionRequest {
         }
     }
 }
-
-extension RequestContext {
-    var transactions: TransactionClient { TransactionClient(broker: broker) }
-}

@@ -167,6 +167,8 @@ enum TransactionHandlers {
 }
 
 extension RequestContext {
+    var transactions: TransactionClient { TransactionClient(broker: broker) }
+
     func exists(_ partition: TopicPartition) -> Bool { core.knows(partition) }
 
     /// The error for a caller that may not write in a transaction, or not commit offsets of a group; nil if

@@ -46,9 +46,9 @@ enum VoterHandlers {
             endpoints: request.listeners.map { .init(name: $0.name, host: $0.host, port: $0.port) },
             supportedVersions: supportedVersions)
         let milliseconds = request.timeoutMilliseconds > 0 ? Int64(request.timeoutMilliseconds) : nil
-        context.change(
+        submit(
             .add(voter), within: milliseconds ?? usualMilliseconds,
-            waitsForCommit: request.ackWhenCommitted, answer)
+            waitsForCommit: request.ackWhenCommitted, context, answer)
     }
 
     private static func remove(_ request: RemoveRaftVoterRequest, _ context: RequestContext) {
@@ -60,9 +60,9 @@ enum VoterHandlers {
         if let refusal = check(request.clusterID, request.voterID, request.voterDirectoryID, context) {
             return answer(refusal)
         }
-        context.change(
+        submit(
             .remove(id: request.voterID, directoryID: request.voterDirectoryID), within: usualMilliseconds,
-            answer)
+            context, answer)
     }
 
     private static func update(_ request: UpdateRaftVoterRequest, _ context: RequestContext) {
@@ -83,7 +83,7 @@ enum VoterHandlers {
             return answer(
                 CommandRefusal(.invalidRequest, "node \(request.voterID) says no address, or no versions"))
         }
-        context.change(change, within: updateMilliseconds, answer)
+        submit(change, within: updateMilliseconds, context, answer)
     }
 
     private static func check(
@@ -120,17 +120,16 @@ enum VoterHandlers {
             ]
         }
     }
-}
 
-extension RequestContext {
     /// Has this node's controller change the voters.
     /// - Parameter answer: called once, on the lane of the request.
-    fileprivate func change(
+    private static func submit(
         _ change: QuorumChange, within milliseconds: Int64, waitsForCommit: Bool = true,
+        _ context: RequestContext,
         _ answer: @escaping @Sendable (CommandRefusal?) -> Void
     ) {
-        let lane = core.lane
-        broker.controller.perform { host in
+        let lane = context.core.lane
+        context.broker.controller.perform { host in
             guard let host else {
                 lane.perform { answer(ControllerAccess.stopped) }
                 return

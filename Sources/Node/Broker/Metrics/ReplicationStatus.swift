@@ -42,7 +42,7 @@ extension BrokerLanes {
         BlockingCall.wait { done in
             let isSent = first.perform { first in
                 var status = ReplicationStatus()
-                first.core.countPartitions(ofTopic: nil, into: &status)
+                status.countPartitions(ofTopic: nil, first.core)
                 first.gatherFromAllReplicas { [hasFollowers = status.hasFollowers] lane in
                     lane.core.replicas.status(
                         hasFollowers: hasFollowers, now: lane.core.monotonicTime)
@@ -70,20 +70,20 @@ extension PartitionImage {
     }
 }
 
-extension LaneCore {
-    func countPartitions(ofTopic name: String?, into status: inout ReplicationStatus) {
+extension ReplicationStatus {
+    mutating func countPartitions(ofTopic name: String?, _ core: LaneCore) {
+        let (metadata, nodeID) = (core.metadata, core.nodeID)
         let topics =
             name.map { name in metadata.topics[name].map { [$0] } ?? [] } ?? Array(metadata.topics.all)
-        let nodeID = nodeID
         for topic in topics {
-            let minimum = topicSettings(topic)[TopicSettings.minimumInSyncReplicas]
+            let minimum = core.topicSettings(topic)[TopicSettings.minimumInSyncReplicas]
             for partition in topic.partitions {
                 let health = partition.health(minimum: minimum)
                 let isReassigning = !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty
-                status.cluster.add(health, isReassigning: isReassigning)
+                cluster.add(health, isReassigning: isReassigning)
                 guard partition.leader == nodeID else { continue }
-                status.led.add(health, isReassigning: isReassigning)
-                if partition.replicas.count > 1 { status.hasFollowers = true }
+                led.add(health, isReassigning: isReassigning)
+                if partition.replicas.count > 1 { hasFollowers = true }
             }
         }
     }

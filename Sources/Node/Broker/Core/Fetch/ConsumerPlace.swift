@@ -7,26 +7,24 @@ struct ConsumerPlace: Sendable {
     let rack: String
     /// The name of the listener over which the consumer reaches brokers.
     let listener: String
-}
 
-extension LaneCore {
-    /// The replica that a consumer is to read from instead of the leader; nil: the leader.
+    /// The replica that the consumer is to read from instead of the leader; nil: the leader.
     func preferredReplica(
-        of leader: LeaderReplica, for consumer: ConsumerPlace, from fetchOffset: Offset
+        of leader: LeaderReplica, from fetchOffset: Offset, _ core: LaneCore
     ) -> Int32? {
         guard leader.inSyncReplicas.count > 1 else { return nil }
-        let rack = consumer.rack
         func rackOf(_ id: Int32) -> String? {
-            guard let broker = metadata.brokers[id], !broker.isFenced,
-                broker.endpoints.contains(where: { $0.name == consumer.listener })
+            guard let broker = core.metadata.brokers[id], !broker.isFenced,
+                broker.endpoints.contains(where: { $0.name == listener })
             else { return nil }
             return broker.rack
         }
         // The leader is the best of its rack.
-        guard rackOf(nodeID) != rack, leader.inSyncReplicas.contains(where: { rackOf($0) == rack }) else {
+        guard rackOf(core.nodeID) != rack, leader.inSyncReplicas.contains(where: { rackOf($0) == rack })
+        else {
             return nil
         }
         return ReplicaSelector.nearest(
-            to: rack, from: fetchOffset, leader.followerStatus(now: monotonicTime), rackOf: rackOf)
+            to: rack, from: fetchOffset, leader.followerStatus(now: core.monotonicTime), rackOf: rackOf)
     }
 }

@@ -209,8 +209,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     /// - Returns: whether the item has its answer.
     private func redirectsToRack(_ item: FetchItem, from replica: any ReadableReplica) -> Bool {
         guard let consumer = fetch.options.consumer, let leader = replica as? LeaderReplica,
-            let preferred = owner.core.preferredReplica(
-                of: leader, for: consumer, from: item.asked.fetchOffset)
+            let preferred = consumer.preferredReplica(of: leader, from: item.asked.fetchOffset, owner.core)
         else { return false }
         item.setAnswer(FetchAnswer(forConsumerOf: leader.log))
         item.answer.preferredReplica = preferred

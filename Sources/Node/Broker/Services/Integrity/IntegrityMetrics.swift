@@ -6,10 +6,17 @@ struct IntegrityMetrics: ServiceMetrics {
     /// `dmq.scrub.interval.ms`, against which alerts measure a pass's age.
     private let intervalMilliseconds: Int64
 
-    init(of node: BrokerLanes) {
+    /// Nil while the node stops.
+    init?(of node: BrokerLanes) {
+        let interval: Int64? = BlockingCall.wait { done in
+            let isAsked = node.first.perform {
+                done($0.core.settings[BrokerSettings.scrubIntervalMilliseconds])
+            }
+            if !isAsked { done(nil) }
+        }
+        guard let interval else { return nil }
         status = node.first.service(IntegrityService.self).status
-        intervalMilliseconds =
-            node.gatherAndWait { $0.core.settings[BrokerSettings.scrubIntervalMilliseconds] }?.first ?? 0
+        intervalMilliseconds = interval
     }
 
     func write(to writer: inout some MetricWriter) {

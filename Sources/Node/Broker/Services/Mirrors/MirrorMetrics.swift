@@ -36,7 +36,11 @@ struct MirrorMetrics: ServiceMetrics {
 
     private let samples: [MirrorSample]
 
-    init(of node: BrokerLanes) { samples = Array((node.gatherAndWait(MirrorSample.all) ?? []).joined()) }
+    /// Nil while the node stops.
+    init?(of node: BrokerLanes) {
+        guard let byLane = node.gatherAndWait(MirrorSample.all) else { return nil }
+        samples = Array(byLane.joined())
+    }
 
     func write(to writer: inout some MetricWriter) {
         var byName: NameDictionary<MirroredTopicSample> = [:]

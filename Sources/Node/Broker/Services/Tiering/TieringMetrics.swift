@@ -33,8 +33,12 @@ struct TieringMetrics: ServiceMetrics {
     /// By `TopicNumbers`.
     private let names: [String?]
 
-    init(of node: BrokerLanes) {
-        lanes = node.remoteStorage == nil ? [] : node.gatherAndWait { RemoteFigures($0) } ?? []
+    /// Nil while the node stops.
+    init?(of node: BrokerLanes) {
+        guard let found = node.remoteStorage == nil ? [] : node.gatherAndWait({ RemoteFigures($0) }) else {
+            return nil
+        }
+        lanes = found
         names = node.topicNumbers.names
     }
 
