@@ -100,9 +100,11 @@ final class BalancedCluster {
 
     private func checkRemoval(_ name: TopicPartition, _ old: PartitionImage, _ new: PartitionImage) {
         guard old.inSyncReplicas.contains(where: { !new.replicas.contains($0) }) else { return }
-        // The same commit may fence a replica that was in sync, or has just joined.
-        if !new.replicas.allSatisfy((old.inSyncReplicas + new.inSyncReplicas + new.eligibleLeaders).contains)
-        {
+        // The same commit may fence a replica that has just joined, in a second change of the partition.
+        let fenced = new.replicas.filter {
+            new.partitionEpoch > old.partitionEpoch + 1 && simulation.metadata.brokers[$0]?.isFenced == true
+        }
+        if !new.replicas.allSatisfy((old.inSyncReplicas + new.inSyncReplicas + fenced).contains) {
             simulation.fail(
                 "\(name) has lost an in-sync replica: \(old.inSyncReplicas) to \(new.inSyncReplicas)")
         }
