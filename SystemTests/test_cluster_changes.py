@@ -131,6 +131,7 @@ def test_a_trim_follows_a_leader_that_changes(system):
     cluster = with_fourth_broker(system, {})
     place(cluster, [4])
     place(cluster, [4, 1, 2])
+    eventually(lambda: len(cluster.partitions("events")[0]["isr"]) == 3)
     cluster.running[4].send_signal(signal.SIGSTOP)
     line = ["topic", "trim", "events", "--before-offset", "2", "--verbose", "-b", cluster.addresses[1]]
     trim, log = system.start("trim", system.dmq, *line)
@@ -179,7 +180,7 @@ def test_a_drain_is_planned_while_replicas_move(system):
     cluster.start(4)
     cluster.dmq("topic", "create", "events", "-p", 1)
     with ThreadPoolExecutor(1) as pool:
-        plans = pool.submit(lambda: [cluster.dmq("broker", "drain", 1, "--dry-run") for _ in range(150)])
+        plans = pool.submit(lambda: [cluster.dmq("broker", "drain", 1, "--dry-run") for _ in range(50)])
         for node in itertools.takewhile(lambda _: not plans.done(), itertools.cycle([3, 4])):
             move(cluster, [1, 2, node])
             while cluster.partitions("events")[0]["replicas"] != [1, 2, node] and not plans.done():

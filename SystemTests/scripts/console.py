@@ -104,15 +104,28 @@ class Person:
         """Clicks in the middle of a link or button, as a mouse does."""
         script = self.find(text)
         self.browser.wait(f"{script} !== undefined && !{script}.disabled")
-        place = self.browser.run(f"""(() => {{
-            const one = {script};
-            one.scrollIntoView({{ block: 'center', behavior: 'instant' }});
-            const box = one.getBoundingClientRect();
-            return [box.x + box.width / 2, box.y + box.height / 2];
-        }})()""")
-        for kind in ("mousePressed", "mouseReleased"):
-            self.browser.call("Input.dispatchMouseEvent", type=kind, x=place[0], y=place[1], button="left",
-                              clickCount=1)
+        # A response may move the element before the click arrives. Such a click is dropped, and repeated.
+        for _ in range(5):
+            place = self.browser.run(f"""(() => {{
+                const one = {script};
+                one.scrollIntoView({{ block: 'center', behavior: 'instant' }});
+                window.missed = true;
+                document.removeEventListener('click', window.aim, true);
+                window.aim = (event) => {{
+                    window.missed = !{script}?.contains(event.target);
+                    if (window.missed) {{ event.preventDefault(); event.stopPropagation(); }}
+                }};
+                document.addEventListener('click', window.aim, {{ capture: true, once: true }});
+                const box = one.getBoundingClientRect();
+                return [box.x + box.width / 2, box.y + box.height / 2];
+            }})()""")
+            for kind in ("mousePressed", "mouseReleased"):
+                self.browser.call("Input.dispatchMouseEvent", type=kind, x=place[0], y=place[1], button="left",
+                                  clickCount=1)
+            if not self.browser.run("window.missed === true"):
+                break
+        else:
+            raise AssertionError(f"the mouse does not reach {text}")
         self.clicks += 1
         assert self.clicks <= 5, "more than five clicks"
 

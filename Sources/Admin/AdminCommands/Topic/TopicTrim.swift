@@ -86,6 +86,9 @@ struct TopicTrim {
             offsets = deleted
         }
         try show(offsets, first)
+        if offsets.isEmpty && unavailable.isEmpty && !command.flag("json") {
+            try output.line("nothing to delete")
+        }
         unavailable.complain()
         return unavailable.isEmpty
     }
@@ -118,6 +121,5 @@ struct TopicTrim {
                 )
             }
         }
-        if offsets.isEmpty && !command.flag("json") { try output.line("nothing to delete") }
     }
 }
