@@ -101,6 +101,20 @@ struct ColdReadTests {
         }
     }
 
+    @Test("readers that replay a log leave few of its segments open")
+    func replay() throws {
+        let reader = try Reader(segmentByteCount: 4 << 10)
+        try reader.append(count: 90, byteCount: 1_000)
+        reader.evictAll()
+        // The second reader is two segments behind, so the first closes the files that it is reading.
+        for offset: Int64 in 7..<90 {
+            for wanted in [Offset(offset), Offset(offset - 7)] {
+                #expect(try reader.fetch(from: wanted, byteCount: 1).firstOffset == wanted)
+            }
+            #expect(reader.log.segments.all.count { $0.openedFile != nil } <= 6)
+        }
+    }
+
     @Test("the lane opens no file before a worker has, and a missing index is rebuilt from loaded records")
     func openingAndRebuilding() throws {
         let reader = try Reader()

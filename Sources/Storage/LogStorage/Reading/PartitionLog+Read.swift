@@ -145,7 +145,7 @@ extension PartitionLog {
         _ access: DiskAccess
     ) throws(LogError) -> LogSlice {
         let segment = segments[index]
-        segment.wasRead = true
+        if !segment.wasRead { noteFirstRead(ofSegment: index) }
         let isLoaded = !access.isBlocking && segment.cache.backfill?.contains(start.position) == true
         let byteCount = isLoaded ? min(maximumByteCount, backfillByteCount(access)) : maximumByteCount
         let target = start.position + Int64(max(byteCount, 0))
@@ -175,6 +175,16 @@ extension PartitionLog {
             file: try segment.fileForReading(), position: start.position,
             byteCount: Int(position - start.position), firstOffset: start.baseOffset, nextOffset: nextOffset,
             isBackfill: isLoaded && position < end)
+    }
+
+    /// Closes the segment that a reader has left behind, or a replay would keep a file open for each segment
+    /// until `releaseUnusedFiles`. The one directly before stays open for readers that follow closely.
+    private func noteFirstRead(ofSegment index: Int) {
+        segments[index].wasRead = true
+        // A compacted segment cannot be opened again by its name until its swap has ended.
+        guard index >= 2, !hasFileWork, segments[index - 2].isSealed else { return }
+        segments[index - 2].releaseFiles()
+        segments[index - 2].wasRead = false
     }
 
     /// The size limit for a slice of records that were loaded from the disk.
