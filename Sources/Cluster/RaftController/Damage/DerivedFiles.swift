@@ -65,24 +65,26 @@ struct DerivedFiles {
     ) -> Bool {
         let isTime = kind == .timeIndex
         let size = isTime ? TimeIndex.entryByteCount : OffsetIndex.entryByteCount
-        let firstOffsets = Dictionary(
-            batches.lazy.map {
-                (isTime ? $0.timestamp.rawValue : $0.positions.lowerBound, $0.offsets.lowerBound)
-            },
-            uniquingKeysWith: { first, _ in first })
         let last = batches[batches.count - 1]
         var previous = (key: Int64(-1), offset: Offset.zero)
+        // There are far fewer entries than batches.
+        var unmatched: [Int64: Offset] = [:]
         for start in stride(from: 0, through: bytes.count - size, by: size) {
             let key = bytes.bigEndian(at: isTime ? start : start + 4, byteCount: size - 4)
             let offset = last.segment + bytes.bigEndian(at: isTime ? start + 8 : start, byteCount: 4)
-            if key == 0 && offset == last.segment || offset >= last.offsets.upperBound { return !isSealed }
-            guard let first = firstOffsets[key], offset >= max(first, previous.offset), key > previous.key
-            else {
-                return false
-            }
+            if key == 0 && offset == last.segment || offset >= last.offsets.upperBound { break }
+            guard offset >= previous.offset, key > previous.key else { return false }
+            unmatched[key] = offset
             previous = (key, offset)
         }
-        return !isSealed || bytes.count % size == 0
+        if isSealed, unmatched.count * size != bytes.count { return false }
+        for batch in batches {
+            let key = isTime ? batch.timestamp.rawValue : batch.positions.lowerBound
+            if let offset = unmatched.removeValue(forKey: key), offset < batch.offsets.lowerBound {
+                return false
+            }
+        }
+        return unmatched.isEmpty
     }
 }
 
@@ -90,6 +92,8 @@ extension Array {
     /// Splits the array between all neighbours for which `belongTogether` does not hold.
     func runs(where belongTogether: (Element, Element) -> Bool) -> [[Element]] {
         let starts = indices.filter { $0 == 0 || !belongTogether(self[$0 - 1], self[$0]) }
+        // An intact log is one run, which needs no copy.
+        if starts.count == 1 { return [self] }
         return zip(starts, starts.dropFirst() + [count]).map { Array(self[$0..<$1]) }
     }
 }
