@@ -208,6 +208,14 @@ struct HealingTests {
         #expect(cluster.replicaCounts() == [18, 0, 18, 18, 18, 18, 18, 0])
     }
 
+    @Test func aDrainDoesNotBlameRacksInAClusterWithoutThem() {
+        var cluster = cluster()
+        cluster[broker: 1].drain = .toAnyBroker
+        for id: Int32 in 2...6 { cluster[broker: id].isDemoted = true }
+        let causes = cluster.plan().blockers.map(\.cause)
+        #expect(causes.contains(.noBroker) && !causes.contains(.noRack))
+    }
+
     @Test func aDrainWaitsForTheBrokerThatKeepsTheRacks() {
         var cluster = cluster(rackCount: 3)
         cluster[broker: 1].drain = .toAnyBroker

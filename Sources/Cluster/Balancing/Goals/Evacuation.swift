@@ -111,7 +111,8 @@ struct Evacuation {
             open.contains(where: keepsRacks)
         {
             let lacksSpace = open.contains { layout.brokers[$0].acceptsReplicas && keepsRacks($0) }
-            return .blocked(lacksSpace ? .noSpace : .noRack)
+            if lacksSpace { return .blocked(.noSpace) }
+            return .blocked(open.allSatisfy(keepsRacks) ? .noBroker : .noRack)
         }
         if let best = layout.bestTarget(partition, replica, where: { hasRoom($0) }) { return .target(best) }
         return .blocked(open.contains { layout.brokers[$0].acceptsReplicas } ? .noSpace : .noBroker)
