@@ -68,7 +68,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             journals: Journals(
                 options: simulation.journalOptions(), makeRunner: SimulatedJobRunner.maker(queues[0])),
             coldReader: SimulatedMemoryPressure.reader(process),
-            resources: simulation.tiering.map { [$0.storage(of: process, values, logger)] } ?? [])
+            resources: simulation.tiering.map { [process] in [$0.storage(of: process, values, logger)] } ?? []
+        )
         assembly = try NodeAssembly(
             configuration, on: platform, services: simulation.services, logger: logger)
         // The operator mends a disk that fails at the start.
