@@ -13,7 +13,6 @@ def test_a_new_topic_can_be_used_at_once(system):
     with contextlib.closing(KafkaListener("4.4", "controller", free_port())) as proxy:
         proxy.switch(is_kafka=False)
         quorum = {"controller.quorum.voters": f"1@{proxy.address}", "controller.listener.names": "CONTROLLER"}
-        quorum |= {"controller.quorum.request.timeout.ms": 5000, "controller.quorum.fetch.timeout.ms": 5000}
         both = f"PLAINTEXT://127.0.0.1:{free_port()},CONTROLLER://"
         listeners = {
             "listeners": f"{both}127.0.0.1:{proxy.target}",
