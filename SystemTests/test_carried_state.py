@@ -106,6 +106,18 @@ def test_each_way_carries_what_the_table_says_and_names_the_rest(system, way):
     assert all(f"leaves behind: {left}\n" in output for output in outputs)
 
 
+@pytest.mark.seconds(5)
+def test_a_dead_letter_topic_that_is_not_chosen_is_named(system):
+    east, west, restored = Site(system), Site(system), Site(system)
+    east.dmq("queue create t")
+    note, warning = "dead letters follow only if", "queue t: the dead-letter topic dlq.t does not exist"
+    assert note in east.dmq("backup copy -t t")
+    output = restored.dmq("restore copy -t t")
+    assert note in output and warning in output and "also leaves behind ACLs" in output
+    assert note in west.dmq(f"mirror create m --source {east.address} --topic t")
+    eventually(lambda: warning in west.dmq("mirror promote m --dry-run"))
+
+
 def mirrored(system, settings=None, config=None):
     east, west = Site(system, settings), Site(system)
     east.create(config=config)

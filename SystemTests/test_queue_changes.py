@@ -251,3 +251,13 @@ def test_create_adopts_the_group_of_early_workers_and_one_letter_is_sent_back(sy
     site.dmq("queue redrive jobs --only jobs-0:2")
     assert jobs.finish(1) == ["b"]
     assert redrive("command", site) == (3, 0)
+
+
+def test_a_queue_that_would_lose_or_mistake_jobs_is_refused(system):
+    site = Site(system)
+    site.dmq("queue create jobs --replication-factor 1 --retention 76s")
+    assert "75 s in all" in site.dmq("queue create short --retention 75s", 1)
+    assert "3300 s in all" in site.dmq("queue create short --retention 1m --backoff 10m", 1)
+    assert "reserved" in site.dmq("queue create jobs.redrive", 1)
+    assert "internal topic" in site.dmq("queue create inner --topic __consumer_offsets", 1)
+    assert "there is no queue short" in site.dmq("queue redrive short", 1)

@@ -30,6 +30,10 @@ public struct CarriedState: Sendable {
         CarriedState(name: "keys", ways: []),
     ]
 
+    /// The further line of a command that copies chosen topics.
+    public static let choiceNote =
+        "note: a queue's dead letters follow only if their topic, such as dlq.NAME, is chosen too"
+
     /// The line that a command prints before it acts.
     public static func leftBehind(by way: Way) -> String {
         let names = table.filter { !$0.ways.contains(way) }.map(\.name)

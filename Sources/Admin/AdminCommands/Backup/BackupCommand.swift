@@ -17,6 +17,7 @@ enum BackupCommand {
                 to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client,
                 line.observer)
             Terminal.complain(CarriedState.leftBehind(by: .backup))
+            if command.has("topic") { Terminal.complain(CarriedState.choiceNote) }
             let stop = try StopRequest {}
             defer { stop.end() }
             let age = command.has("prune") ? command.duration("prune") : nil

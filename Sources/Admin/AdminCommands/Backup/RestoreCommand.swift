@@ -52,7 +52,13 @@ enum RestoreCommand {
             defer { line.erase() }
             let restore = try RestoreRun(from: command.arguments[0], options, client, line.observer)
             Terminal.complain(CarriedState.leftBehind(by: .backup))
+            if !options.topics.isEmpty {
+                Terminal.complain("note: --topic also leaves behind ACLs, quotas and broker settings")
+                Terminal.complain(CarriedState.choiceNote)
+            }
             let summary = try await restore.run()
+            line.erase()
+            for warning in await LetterTopic.warnings(Admin(client, command)) { Terminal.complain(warning) }
             try output.line(
                 "\(ByteCountText.format(summary.byteCount)) written; "
                     + "\(counted(summary.topicCount, "topic")) restored with "

@@ -44,6 +44,9 @@ struct DrainRun {
             }
         }
         complain("there is no other broker for", plan.stuck)
+        if !plan.stuck.isEmpty {
+            Terminal.complain("brokers that are cordoned or offline take no replicas; see dmq broker list")
+        }
         complain("without a leader nothing can be copied of", plan.leaderless)
         if !drain.awaitedBrokers.isEmpty {
             Terminal.complain(

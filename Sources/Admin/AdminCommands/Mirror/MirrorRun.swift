@@ -44,6 +44,7 @@ struct MirrorRun {
     func create(_ options: [ManageMirrorRequest.Option]) async throws {
         let topics = try await mirror.perform(.create, options: options, isDryRun: true)?.topics ?? []
         announceLimits()
+        if !report.isJSON { Terminal.complain(CarriedState.choiceNote) }
         if !command.isDryRun { try await mirror.perform(.create, options: options) }
         try output.list(
             topics, asJSON: report.isJSON,
@@ -63,6 +64,9 @@ struct MirrorRun {
         }
         let before = try await mirror.describe()
         announceLimits()
+        for warning in await LetterTopic.warnings(Admin(mirror.client, command)) {
+            Terminal.complain(warning)
+        }
         for note in before.notes where operation == .promote && note.hasPrefix(TopicPlan.warningPrefix) {
             Terminal.complain(note)
         }

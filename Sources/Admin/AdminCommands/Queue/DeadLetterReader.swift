@@ -22,6 +22,7 @@ final class DeadLetterReader {
         let (admin, setting) = (Admin(client), GroupSetting.deadLetterTopic.name)
         let entries = try await admin.describeSettings(of: .group(group), names: [setting])
         guard let topic = entries.first(where: { $0.name == setting })?.value, !topic.isEmpty else {
+            if try await admin.describeGroup(group).state == "Dead" { throw CommandFailure.noQueue(group) }
             throw CommandFailure(
                 "group \(group) has no dead-letter topic; set \(setting) with dmq config set --group")
         }

@@ -99,7 +99,7 @@ struct QueueCommand {
     private func namedGroup() async throws -> GroupDescription {
         let group = try await admin.describeGroup(command.arguments[0])
         if group.isShareGroup { return group }
-        throw CommandFailure("there is no queue \(command.arguments[0]); dmq queue list shows the queues")
+        throw CommandFailure.noQueue(command.arguments[0])
     }
 
     private func describe() async throws -> Bool {
@@ -155,5 +155,11 @@ struct QueueCommand {
             try output.line("\(counted(report.total.lag, "record")) \(command.outcome("purged"))")
         }
         return true
+    }
+}
+
+extension CommandFailure {
+    static func noQueue(_ name: String) -> CommandFailure {
+        CommandFailure("there is no queue \(name); dmq queue list shows the queues")
     }
 }

@@ -26,7 +26,7 @@ struct QueueCreation {
                 "attempts", .integer(2...25), default: "5", summary: "deliveries of a job before it is dead"),
             CommandOption(
                 "backoff", .duration, default: "5s",
-                summary: "the first pause between attempts, which doubles with each further one"),
+                summary: "the first pause between attempts, which doubles up to 15 minutes"),
             CommandOption(
                 "batch", .integer(1...10_000), default: "1",
                 summary: "the most jobs that a worker takes at once"),
@@ -39,7 +39,7 @@ struct QueueCreation {
                 "partitions", short: "p", .integer(1...1_000_000),
                 summary: "partitions of a new topic [the broker's num.partitions]"),
             CommandOption(
-                "replicas", short: "r", .integer(1...1000),
+                "replicas", short: "r", aliases: ["replication-factor"], .integer(1...1000),
                 summary: "replicas of new topics [the broker's default]"),
             CommandOption(
                 "if-not-exists", .flag, summary: "an existing queue is not an error, and stays as it is"),
@@ -99,11 +99,35 @@ struct QueueCreation {
         ]
     }
 
-    func run() async throws -> Bool {
-        if topic == letterTopic { throw CommandFailure("jobs and dead letters need different topics") }
-        if milliseconds("delay") >= milliseconds("retention") {
-            throw CommandFailure("--retention would delete the jobs before --delay is over")
+    private func checkRetention() async throws {
+        let longest = try await admin.describeSettings(
+            of: .group(name), names: [GroupSetting.maximumBackoff.name]
+        )
+        .first?.value.flatMap { Int64($0) }
+        let backoff = Backoff(first: milliseconds("backoff"), longest: longest ?? .max)
+        var waiting = milliseconds("delay")
+        for count in 0..<command.integer("attempts") - 1 {
+            waiting = waiting.addingSaturated(backoff.pause(after: count))
         }
+        guard waiting < milliseconds("retention") else {
+            throw CommandFailure(
+                "--retention would delete a job before its last attempt; it must exceed any --delay "
+                    + "and the pauses of --backoff, \(waiting / 1000) s in all")
+        }
+    }
+
+    private func checkNames() async throws {
+        if topic == letterTopic { throw CommandFailure("jobs and dead letters need different topics") }
+        if name.hasSuffix(redriveGroupSuffix) {
+            throw CommandFailure("names that end in \(redriveGroupSuffix) are reserved for dmq queue redrive")
+        }
+        if case .success(let found)? = try await admin.describeTopics([topic])[topic], found.isInternal {
+            throw CommandFailure("\(topic) is an internal topic; its records are no jobs")
+        }
+    }
+
+    func run() async throws -> Bool {
+        try await checkNames()
         let group = try await admin.describeGroup(name)
         if group.state != "Dead" {
             guard group.isShareGroup else {
@@ -119,9 +143,9 @@ struct QueueCreation {
         // A cluster without share groups refuses this, before anything is made.
         _ = try await admin.shareGroupOffsets(of: name)
         try await admin.alterSettings(of: .group(name), groupSettings, onlyValidates: true)
+        try await checkRetention()
         let existing = try await createTopics(onlyValidates: true)
-        if existing.contains(letterTopic), let problem = await Self.problem(ofLetterTopic: letterTopic, admin)
-        {
+        if existing.contains(letterTopic), let problem = await LetterTopic.problem(of: letterTopic, admin) {
             throw CommandFailure(problem)
         }
         if !command.flag("dry-run") { try await create() }
@@ -157,19 +181,6 @@ struct QueueCreation {
             throw error
         }
         return existing
-    }
-
-    /// Why a topic cannot take dead letters; nil if it can, or if the user may not look.
-    static func problem(ofLetterTopic topic: String, _ admin: Admin) async -> String? {
-        let flag = TopicSettings.takesDeadLetters.name
-        do throws(ClientError) {
-            let value = try await admin.describeSettings(of: .topic(topic), names: [flag]).first?.value
-            if value?.lowercased() == "true" { return nil }
-            return "topic \(topic) takes no dead letters; set \(flag)=true with dmq config set --topic"
-        } catch {
-            guard error.code == .unknownTopicOrPartition else { return nil }
-            return "the dead-letter topic \(topic) does not exist; create it with \(flag)=true"
-        }
     }
 
     private func report(_ existing: [String]) throws {

@@ -104,7 +104,7 @@ enum ConfigCommand {
         }
         try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
         for case (GroupSetting.deadLetterTopic.name, .set(let topic)) in changes {
-            if let problem = await QueueCreation.problem(ofLetterTopic: topic, admin) {
+            if let problem = await LetterTopic.problem(of: topic, admin) {
                 Terminal.complain("warning: \(problem)")
             }
         }
