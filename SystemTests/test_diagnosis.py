@@ -31,7 +31,7 @@ FAULTS = {
     "hang-disk {node} --writes": (f"{DISK}hangs|{SILENT} blocked by its disk", "disk"),
     "fill-disk {node}": (DISK + "is full", "free some space"),
 }
-QUICK = ("cut {node}",)
+QUICK = ("cut {node}", "cut {node} --incoming")
 
 
 def agreed_problem(system, address):

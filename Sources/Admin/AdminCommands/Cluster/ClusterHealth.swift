@@ -158,7 +158,7 @@ extension ClusterHealth.Report {
     /// Asks the cluster. A node that is cut off from the others has outdated metadata, so the leader of the
     /// metadata quorum is asked if possible.
     ///
-    /// Each of the three steps has a third of the time, because a broker that does not respond uses up what
+    /// A step has at most a third of the time, because a broker that does not respond uses up what
     /// it is given, and the report should tell what the others know.
     /// - Parameter milliseconds: for the whole report.
     init(_ client: Client, milliseconds: Int64) async throws {
@@ -204,11 +204,6 @@ extension ClusterHealth.Report {
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
         async let mirroring = try? last.manageMirror(ManageMirrorRequest())
         async let electable = Self.candidates(in: described, last)
-        // A single late probe must not hide a node's damage, so only nodes that none has reached are skipped.
-        let reached = contacts.flatMap { [$0.node] + $0.peers.filter { $0.value == .answered }.keys }
-        let unreachable = Set(contacts.flatMap(\.unreachable)).subtracting(reached)
-        var scrubbers = ScrubContact(last, cluster, unreachable: unreachable.sorted())
-        integrity = (try? await scrubbers.ask(.describe))?.reports ?? []
 
         unreadableSettings = await unreadable
         queueProblems = await queues
@@ -225,5 +220,10 @@ extension ClusterHealth.Report {
             }
         }
         reserves = await values.compactMapValues { Int64($0) }
+
+        // This request comes last: while a broker waits for its peers, it holds back the later responses of
+        // the connection.
+        var scrubbers = ScrubContact(source.within(milliseconds: step), cluster, contacts: contacts)
+        integrity = (try? await scrubbers.ask(.describe))?.reports ?? []
     }
 }

@@ -1,5 +1,6 @@
 internal import AdminViews
 import Base
+internal import ClusterRules
 internal import ClusterTools
 import DMQClient
 internal import KafkaProtocol
@@ -11,11 +12,18 @@ struct ScrubContact {
     /// The brokers to try. The one that has answered last comes first.
     private var brokers: [Int32]
 
-    /// - Parameter unreachable: nodes that the requests do not wait for.
-    init(_ admin: Admin, _ cluster: ClusterDescription, unreachable: [Int32] = []) {
+    /// - Parameter contacts: the broker that reaches the most nodes is asked first, and does not wait for the
+    ///   others. So one late probe or one broken link hides no node's damage.
+    init(_ admin: Admin, _ cluster: ClusterDescription, contacts: [NodeContact] = []) {
+        let online = cluster.brokers.filter { !$0.isFenced }.map(\.id)
+        let best = contacts.filter { online.contains($0.node) }.min {
+            $0.unreachable.count < $1.unreachable.count
+        }
+        let skipped = best?.unreachable ?? []
         self.admin = admin
-        self.unreachable = unreachable
-        brokers = cluster.brokers.filter { !$0.isFenced && !unreachable.contains($0.id) }.map(\.id)
+        unreachable = skipped
+        brokers =
+            online.filter { $0 == best?.node } + online.filter { $0 != best?.node && !skipped.contains($0) }
     }
 
     /// - Throws: if the user lacks the permission, or no broker answers.
