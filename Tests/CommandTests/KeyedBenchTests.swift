@@ -29,6 +29,17 @@ private func smoke(_ arguments: String..., duration: String = "1s") throws -> [[
     }
 }
 
+/// Repeats a run for longer if a slow machine has acknowledged nothing in it, so that a figure is missing.
+private func smoke(
+    needing name: String, in results: [Int], _ run: (_ isLong: Bool) throws -> [[String: NSDictionary]]
+) throws -> [[String: NSDictionary]] {
+    let short = try run(false)
+    let isComplete = results.filter(short.indices.contains).allSatisfy {
+        short[$0][name]?["median"] is Double && short[$0][name]?["baselineMedian"] is Double
+    }
+    return isComplete ? short : try run(true)
+}
+
 /// The medians of dmq and of the baseline.
 private func medians(_ name: String, _ figures: [String: NSDictionary]) throws -> [Double] {
     try ["median", "baselineMedian"].map { try #require(figures[name]?[$0] as? Double, "\(name)") }
@@ -88,8 +99,11 @@ struct KeyedBenchTests {
     @Test(
         "the cost of batches is measured with single records and with larger batches; --set overrides rolls")
     func batchCost() throws {
-        let results = try smoke(
-            "batch-cost", "--nodes", "1", "--set", "log.roll.ms=3600000", "--set", "log.roll.jitter.ms=0")
+        let results = try smoke(needing: "records per batch", in: [0, 1]) { isLong in
+            try smoke(
+                "batch-cost", "--nodes", "1", "--set", "log.roll.ms=3600000", "--set", "log.roll.jitter.ms=0",
+                duration: isLong ? "10s" : "1s")
+        }
         try #require(results.count == 2)
         #expect(try medians("records per batch", results[0]) == [1, 1])
         #expect(try medians("records per batch", results[1]).allSatisfy { $0 > 1 })
@@ -108,7 +122,9 @@ struct KeyedBenchTests {
 
     @Test("a scrub is measured alone and beside a producer, and a repair copies less than its segment")
     func scrub() throws {
-        let results = try smoke("scrub", duration: "200ms")
+        let results = try smoke(needing: "acknowledged p99", in: [1]) { isLong in
+            try smoke("scrub", duration: isLong ? "10s" : "200ms")
+        }
         try #require(results.count == 3)
         #expect(
             try (medians("throughput", results[0]) + medians("acknowledged p99", results[1])).allSatisfy {

@@ -50,6 +50,8 @@ struct UntrustedInputTests {
     @Test("endless input is refused at the limit")
     func endless() throws {
         let broker = try BrokerProcess()
+        // A sanitizer cannot start with limited memory.
+        let canLimit = try shell(#"ulimit -d 2000000; "$0" --help"#, broker).status == 0
         // Without the limit the command ends for lack of memory, with another message.
         for (line, words) in [
             ("server --check --config /dev/zero", "more than 1"),
@@ -59,7 +61,7 @@ struct UntrustedInputTests {
             ("produce t --whole-file --file /dev/zero", "longer than 64"),
             ("produce t < <(echo first; cat /dev/zero)", "longer than 64"),
         ] {
-            let refused = try shell(#"ulimit -d 2000000; "$0" "# + line, broker)
+            let refused = try shell((canLimit ? "ulimit -d 2000000; " : "") + #""$0" "# + line, broker)
             #expect(refused.status != 0 && refused.errors.contains(words), "\(line): \(refused.errors)")
         }
         #expect(try broker.dmq("consume", "t", "--exit").lines == ["first"])

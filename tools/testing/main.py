@@ -12,7 +12,7 @@ import checks
 import processes
 import swift_tests
 from report import Report, Result
-from suites import TIDY, Suite, all_suites, suites_matching
+from suites import TIDY, Load, Suite, all_suites, suites_matching
 from system_tests import run_system_tests
 
 
@@ -113,6 +113,9 @@ class Run:
         patterns: list[str] = self._arguments.patterns
         named = {suite for pattern in patterns for suite in suites_matching(pattern)}
         suites = [suite for suite in all_suites() if suite in named or (not patterns and suite is not TIDY)]
+        # A simulation has one thread, so the thread sanitizer would take hours and could find nothing.
+        if self._arguments.sanitize == "thread" and not patterns:
+            suites = [suite for suite in suites if suite.load is not Load.SIMULATES]
         if suites == [TIDY]:
             chosen = build.TIDY
         with self.report.phase("install"):
