@@ -15,8 +15,12 @@ enum Walk: String, Codable {
         let run: () throws -> Void
     }
 
-    /// A step that takes so long hangs.
-    private static let stepSeconds: UInt32 = 120
+    // A step that takes so long hangs. Under a sanitizer, a node with 1,024 lanes needs minutes.
+    #if DEBUG
+        private static let stepSeconds: UInt32 = 1200
+    #else
+        private static let stepSeconds: UInt32 = 120
+    #endif
     /// More deaths than these are likely to have one cause.
     private static let deathLimit = 12
     private static let stepMark = "step "
