@@ -201,7 +201,8 @@ struct PlannerPropertyTests {
         cluster.updatePartitions { if $0.leader == 50 { $0.load.bytesOutPerSecond *= 2 } }
         cluster.settle(rounds: 25)
         #expect(cluster.replicaCounts().prefix(2) == [0, 0])
-        #expect(spread(cluster.sizes.dropFirst(2)) <= 0.2)
+        // In the small cluster, the largest partition alone is 14 % of a broker, beside the band of 10 %.
+        #expect(spread(cluster.sizes.dropFirst(2)) <= (Self.largeCount > 5_000 ? 0.2 : 0.25))
         // Striped replicas let leaderships pass to a few neighbours only.
         #expect(spread(cluster.leaderTraffic.dropFirst(2)) <= (Self.largeCount > 5_000 ? 0.15 : 0.5))
     }

@@ -136,6 +136,7 @@ struct LeadershipSimulationTests {
         if tracksEligibleLeaders, !allowsUncleanLeaders, seeds.count >= 1000 {
             #expect(savingComparisons > 0)
         }
-        #expect(refusals[.ineligibleReplica] ?? 0 > 0)
+        // The replay of a few seeds need not reach this case.
+        if seeds.count >= 5 { #expect(refusals[.ineligibleReplica] ?? 0 > 0) }
     }
 }
