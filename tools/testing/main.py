@@ -113,9 +113,10 @@ class Run:
         patterns: list[str] = self._arguments.patterns
         named = {suite for pattern in patterns for suite in suites_matching(pattern)}
         suites = [suite for suite in all_suites() if suite in named or (not patterns and suite is not TIDY)]
-        # A simulation has one thread, so the thread sanitizer would take hours and could find nothing.
+        # Simulations and fuzzers have one thread. Under the thread sanitizer the former would take hours,
+        # and the latter would pass their limit of memory.
         if self._arguments.sanitize == "thread" and not patterns:
-            suites = [suite for suite in suites if suite.load is not Load.SIMULATES]
+            suites = [one for one in suites if one.load is not Load.SIMULATES and one.name != "FuzzTests"]
         if suites == [TIDY]:
             chosen = build.TIDY
         with self.report.phase("install"):
