@@ -109,9 +109,15 @@ def test_offsets_without_records_are_finished(system):
     assert set(queue.drain()) == {"z"}
 
 
+def test_a_redrive_names_what_is_missing(queue):
+    assert "there is no queue workers" in queue.dmq("group redrive workers", 1)
+    queue.create().write("a")
+    queue.receive(1)
+    assert "no dead-letter topic" in queue.dmq("group redrive workers", 1)
+
+
 @pytest.mark.parametrize("copies", ["true", "false"])
 def test_dead_letters_are_shown_and_sent_back_once(queue, copies):
-    assert "no dead-letter topic" in queue.dmq("group redrive workers", 1)
     prefix = "errors.deadletterqueue"
     queue.rest.create_topic("dlq.jobs", config={f"{prefix}.group.enable": True})
     queue.create(f"{prefix}.topic.name=dlq.jobs {prefix}.copy.record.enable={copies}")

@@ -68,7 +68,7 @@ def confluent_settings(options):
         return settings | {"group.protocol": "consumer"}
     strategy = "cooperative-sticky" if options.strategy == "cooperative" else "range,roundrobin"
     return settings | {
-        "session.timeout.ms": SESSION_MS, "heartbeat.interval.ms": HEARTBEAT_MS,
+        "session.timeout.ms": 45000 if options.static else SESSION_MS, "heartbeat.interval.ms": HEARTBEAT_MS,
         "partition.assignment.strategy": strategy}
 
 
@@ -202,7 +202,7 @@ class Member:
         self.changes = []
         self.process = subprocess.Popen(
             [sys.executable, "-B", os.path.abspath(__file__), "--member", library, "--bootstrap", bootstrap,
-             "--strategy", options.strategy, "--instance", instance],
+             "--strategy", options.strategy, "--instance", instance, *(["--static"] if options.static else [])],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
