@@ -202,7 +202,8 @@ class Member:
         self.changes = []
         self.process = subprocess.Popen(
             [sys.executable, "-B", os.path.abspath(__file__), "--member", library, "--bootstrap", bootstrap,
-             "--strategy", options.strategy, "--instance", instance, *(["--static"] if options.static else [])],
+             "--strategy", options.strategy, "--instance", instance,
+             *(["--static"] if getattr(options, "static", False) else [])],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
