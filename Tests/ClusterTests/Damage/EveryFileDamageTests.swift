@@ -118,7 +118,16 @@ struct EveryFileDamageTests {
         "the files of a partition become whole", arguments: ScriptedCluster.State.allCases,
         FileDamage.allCases)
     func partitionFiles(_ state: ScriptedCluster.State, _ damage: FileDamage) throws {
-        try ScriptedCluster.run(variant: variant(state, damage)) { cluster in
+        try damagePartitionFiles(state, damage)
+    }
+
+    @Test("the offset index of a compacted segment becomes whole after a cut between two entries")
+    func indexCutBetweenEntries() throws { try damagePartitionFiles(.stopped, .cut, seed: 26_122_900_000) }
+
+    private func damagePartitionFiles(
+        _ state: ScriptedCluster.State, _ damage: FileDamage, seed: UInt64? = nil
+    ) throws {
+        try ScriptedCluster.run(variant: variant(state, damage), seed: seed) { cluster in
             let (plain, compacted) = (Target.all(isCompacted: false), Target.all(isCompacted: true))
             _ = try cluster.create("plain", count: plain.count)
             _ = try cluster.create("compacted", count: compacted.count, isCompacted: true)

@@ -33,8 +33,9 @@ final class ScriptedCluster {
 
     /// Runs a script for each seed.
     /// - Parameter variant: gives the cases of one test different random choices.
-    static func run(variant: Int = 0, _ script: (ScriptedCluster) throws -> Void) throws {
-        for seed in Seeds.range(1, cost: 100) {
+    static func run(variant: Int = 0, seed: UInt64? = nil, _ script: (ScriptedCluster) throws -> Void) throws
+    {
+        for seed in seed.map({ $0..<$0 + 1 }) ?? Seeds.range(1, cost: 100) {
             run(try ClusterSimulation(seed: seed * 100 + UInt64(variant), faults: [], serverCount: 3), script)
         }
     }

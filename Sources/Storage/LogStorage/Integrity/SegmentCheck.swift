@@ -28,6 +28,7 @@ public final class SegmentCheck: @unchecked Sendable {
     private var indexSizes: [LogFileKind: Int] = [:]
     private let isSealed: Bool
     private let isCompacted: Bool
+    private let indexInterval: Int
     /// Whether batches that the transaction index depends on may be missing.
     private let lacksHistory: Bool
     private var outcome: Result<Findings, IOError>?
@@ -56,6 +57,7 @@ public final class SegmentCheck: @unchecked Sendable {
         health = segment.health
         cutCount = log.cutCount
         isCompacted = log.configuration.cleanupPolicy.contains(.compact)
+        indexInterval = log.configuration.indexIntervalByteCount
         lacksHistory = log.lacksRecords || log.integrity.leftovers.doubtfulOffset != nil
     }
 
@@ -127,10 +129,12 @@ public final class SegmentCheck: @unchecked Sendable {
         for kind in LogFileKind.indexes {
             var reason = indexes.defects[kind]
             if reason == nil, let expected = health.digests?[kind], expected != found.digests[kind] {
-                // Compaction may have made other sparse indexes just before a crash.
+                // Compaction may have made other sparse indexes just before a crash. One that ends early is
+                // correct too, but each fetch behind its end would scan the segment.
                 let isAsGood =
                     isCompacted && kind != .transactionIndex && found.faults.isEmpty
                     && found.digests[kind].byteCount > 0 && indexes.isExact
+                    && indexes.unindexedByteCount <= indexInterval
                 if !isAsGood { reason = "the index does not match its checksum" }
             }
             guard let reason else { continue }

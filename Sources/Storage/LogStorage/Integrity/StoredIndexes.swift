@@ -12,6 +12,8 @@ struct StoredIndexes {
     private var matchedTimeCount = 0
     /// Whether each matched entry has the last offset of its batch, as those that dmq writes.
     private(set) var isExact = true
+    /// How far the last batch begins behind the last one that has an entry in the offset index.
+    private(set) var unindexedByteCount: Int64 = 0
     /// What is wrong with each damaged index.
     var defects: [LogFileKind: String] = [:]
 
@@ -68,6 +70,7 @@ struct StoredIndexes {
             if offsets[matchedOffsetCount].offset != header.lastOffset { isExact = false }
             matchedOffsetCount += 1
         }
+        unindexedByteCount = position - (offsets.last?.position ?? 0)
         if matchedTimeCount < times.count, times[matchedTimeCount].offset <= header.lastOffset,
             times[matchedTimeCount].timestamp == header.maxTimestamp
         {
