@@ -12,6 +12,7 @@ import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from statistics import median
 
 import pytest
 from confluent_kafka import AcknowledgeType, Consumer, KafkaException, Producer, ShareConsumer
@@ -93,7 +94,7 @@ class SecuredCluster(Cluster):
         for file in self.folder.glob("*/__*/*.log"):
             with contextlib.suppress(FileNotFoundError):
                 stored += 0 if "metadata" in file.parent.name else file.stat().st_size
-        return memory >> 10, len(os.listdir(process / "fd")), stored >> 20
+        return round(memory / 1024, 1), len(os.listdir(process / "fd")), stored >> 20
 
 
 class Applications:
@@ -305,8 +306,13 @@ def check_levels(samples):
     """The last third of a long run needs little more than the middle one."""
     print("MiB, files and internal MiB of both clusters:", *samples, sep="\n")
     third = len(samples) // 3
-    for series, slack in zip(zip(*samples, strict=True), [8, 30, 4] * 2, strict=True):
-        assert third < 3 or max(series[-third:]) <= 1.1 * max(series[third:-third]) + slack, series
+    if third < 3:
+        return
+    # A single sample may fall into a burst, so the medians show a slow rise and the maxima a growing peak.
+    for series, (rise, peak) in zip(zip(*samples, strict=True), [(1.5, 8), (15, 30), (4, 4)] * 2, strict=True):
+        middle, last = series[third:-third], series[-third:]
+        assert median(last) <= median(middle) + rise, series
+        assert max(last) <= 1.1 * max(middle) + peak, series
 
 
 @pytest.mark.release

@@ -71,6 +71,17 @@ struct FetchSessionTests {
         #expect(try client.fetched().0.errorCode == .fetchSessionIDNotFound)
     }
 
+    @Test("Abandoned sessions do not pile up while slots are free, and one in use stays")
+    func abandonedSessions() throws {
+        let sessions = FetchSessions(slotCount: 1000, seed: 1)
+        let used = try #require(sessions.make(partCount: 1, usesTopicIDs: true, isPrivileged: false, now: 0))
+        for turn: UInt64 in 1...20 {
+            used.lastUsed = turn * FetchSessions.evictionNanoseconds
+            _ = sessions.make(partCount: 1, usesTopicIDs: true, isPrivileged: true, now: used.lastUsed)
+        }
+        #expect(sessions.count == 3 && sessions[used.id] === used)
+    }
+
     @Test("There are as many sessions as slots; one that rests makes room, a larger one displaces")
     func eviction() {
         let sessions = FetchSessions(slotCount: 2, seed: 1)

@@ -48,6 +48,12 @@ public final class LaneGroup: @unchecked Sendable {
     /// The name of the network back end that the lanes use.
     public var backendName: String { lanes[0].backend.name }
 
+    /// Frees the buffers that were not needed since the last call. Any thread may call it.
+    public func releaseIdleBuffers() {
+        requestMemory.releaseIdle()
+        responseMemory.releaseIdle()
+    }
+
     /// Starts a thread for each lane.
     /// - Throws: if a thread cannot be created. The threads already started are then stopped.
     public func start() throws(IOError) {

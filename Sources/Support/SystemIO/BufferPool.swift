@@ -20,6 +20,8 @@ public final class BufferPool: Sendable {
         /// The free blocks, indexed by size class.
         var free: [ContiguousArray<UnsafeMutableRawPointer>] = Array(repeating: [], count: classCount)
         var keptBytes = 0
+        /// For each size class, how many of its first free blocks nobody has taken since `releaseIdle`.
+        var idleCounts: [Int] = Array(repeating: 0, count: classCount)
         /// Callbacks of callers that wait for memory; each is called once, when memory is released.
         var onRelease: [@Sendable () -> Void] = []
     }
@@ -54,7 +56,12 @@ public final class BufferPool: Sendable {
         let shift = Int.bitWidth - 1 - wanted.leadingZeroBitCount
         let step = 1 << (shift - 2)
         let quarter = (wanted - 1 << shift + step - 1) / step
-        return ((shift - smallestShift) * 4 + quarter, 1 << shift + quarter * step)
+        let number = (shift - smallestShift) * 4 + quarter
+        return (number, Self.byteCount(ofClass: number))
+    }
+
+    private static func byteCount(ofClass number: Int) -> Int {
+        (4 + number % 4) << (smallestShift - 2 + number / 4)
     }
 
     /// What a buffer for `byteCount` bytes takes of the limit.
@@ -85,6 +92,7 @@ public final class BufferPool: Sendable {
         let known = state.withLock { state -> Address? in
             guard let pointer = state.free[number].popLast() else { return nil }
             state.keptBytes -= classByteCount
+            state.idleCounts[number] = min(state.idleCounts[number], state.free[number].count)
             return Address(pointer: pointer)
         }
         let base = known?.pointer ?? .allocate(byteCount: classByteCount, alignment: 4096)
@@ -134,13 +142,27 @@ public final class BufferPool: Sendable {
     }
 
     /// Gives all free memory back to the system.
-    public func trim() {
-        let all = state.withLock { state in
-            let all = state.free.map { $0.map { Address(pointer: $0) } }
-            for number in state.free.indices { state.free[number] = [] }
-            state.keptBytes = 0
-            return all
+    public func trim() { release(onlyIdle: false) }
+
+    /// Gives back the free memory that nobody has taken since the last call. Otherwise each size class would
+    /// keep what its largest burst needed, and rare sizes would fill the pool over hours.
+    public func releaseIdle() { release(onlyIdle: true) }
+
+    /// Bytes of free memory that the pool holds.
+    var keptByteCount: Int { state.withLock { $0.keptBytes } }
+
+    private func release(onlyIdle: Bool) {
+        let released = state.withLock { state in
+            var released: [Address] = []
+            for number in state.free.indices {
+                let count = onlyIdle ? state.idleCounts[number] : state.free[number].count
+                released += state.free[number].prefix(count).map { Address(pointer: $0) }
+                state.free[number].removeFirst(count)
+                state.idleCounts[number] = state.free[number].count
+                state.keptBytes -= count * Self.byteCount(ofClass: number)
+            }
+            return released
         }
-        for addresses in all { for address in addresses { address.pointer.deallocate() } }
+        for address in released { address.pointer.deallocate() }
     }
 }

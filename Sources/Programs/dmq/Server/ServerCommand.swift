@@ -147,9 +147,11 @@ enum ServerCommand {
             }
             ListenerURL.publish(node, logger)
             _ = try? StandardStream.output.write(ServerBanner.text(node))
-            // Recovery has freed its lists of all partitions.
-            ProcessHeap.releaseFreePages()
-            signal = stopSignals.wait()
+            // The first turn returns the lists of all partitions that recovery has freed.
+            while signal == nil {
+                node.releaseIdleMemory()
+                signal = stopSignals.wait(nanoseconds: 60_000_000_000)
+            }
         }
         logger.log(.info, "stopping", [LogField("signal", signal ?? "")])
         http?.stop()

@@ -6,7 +6,7 @@ final class FetchSessions {
     private let slotCount: Int
     private var generator: SeededGenerator
 
-    /// A session that was not used for so long makes room for any other, in nanoseconds; as in Kafka.
+    /// A session that was not used for so long is given up, in nanoseconds. Its client begins a new one.
     static let evictionNanoseconds: UInt64 = 120_000_000_000
 
     init(slotCount: Int, seed: UInt64) {
@@ -40,15 +40,13 @@ final class FetchSessions {
     }
 
     private func makeRoom(partCount: Int, isPrivileged: Bool, now: UInt64) -> Bool {
-        if sessions.count < slotCount { return true }
-        // The one unused for longest, if that is long enough.
-        if let oldest = sessions.values.min(by: { $0.lastUsed < $1.lastUsed }),
-            now > oldest.lastUsed &+ Self.evictionNanoseconds
-        {
-            remove(oldest.id)
-            return true
+        // Clients that die, and followers that restart, leave their sessions behind with all partitions.
+        let abandoned = sessions.values.filter {
+            now > $0.lastUsed &+ Self.evictionNanoseconds && ($0.fetch == nil || sessions.count >= slotCount)
         }
-        // Else the smallest, if it had its time and is worth less: of a client where a follower asks, or of
+        for session in abandoned { remove(session.id) }
+        if sessions.count < slotCount { return true }
+        // The smallest goes if it had its time and is worth less: of a client where a follower asks, or of
         // fewer partitions.
         let candidates = sessions.values.filter { !$0.isPrivileged || isPrivileged }
         guard let least = candidates.min(by: { rank($0) < rank($1) }) else { return false }

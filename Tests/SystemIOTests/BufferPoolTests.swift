@@ -1,0 +1,35 @@
+import Testing
+
+@testable import SystemIO
+
+@Suite("The pool of buffers")
+struct BufferPoolTests {
+    private let pool = BufferPool(limitByteCount: 1 << 30)
+
+    private func use(_ count: Int, of byteCount: Int) {
+        withExtendedLifetime((0..<count).map { _ in pool.takeAlways(byteCount: byteCount) }) {}
+    }
+
+    @Test("the memory of a burst is released, and that of the steady load stays")
+    func idleBuffers() {
+        use(10, of: 4096)
+        for byteCount in [512, 640, 70_000, 1_000_000] { use(2, of: byteCount) }
+        let burst = pool.keptByteCount
+        pool.releaseIdle()
+        #expect(pool.keptByteCount == burst)
+        for _ in 0..<5 { use(3, of: 4096) }
+        pool.releaseIdle()
+        #expect(pool.keptByteCount == 3 * 4096)
+        use(1, of: 4096)
+        pool.trim()
+        #expect(pool.keptByteCount == 0)
+    }
+
+    @Test("a buffer holds what was asked for, and wastes at most a fifth")
+    func sizes() {
+        for wanted in stride(from: 512, to: 300_000, by: 61) {
+            let byteCount = BufferPool.byteCount(toHold: wanted)
+            #expect(wanted <= byteCount && byteCount * 4 <= wanted * 5)
+        }
+    }
+}
