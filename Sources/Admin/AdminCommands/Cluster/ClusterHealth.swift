@@ -163,20 +163,21 @@ extension ClusterHealth.Report {
     /// - Parameter milliseconds: for the whole report.
     init(_ client: Client, milliseconds: Int64) async throws {
         let step = max(milliseconds / 3, 1)
-        let first = Admin(client).within(milliseconds: step)
+        let admin = Admin(client).within(milliseconds: milliseconds)
+        let first = admin.within(milliseconds: step)
         cluster = try await first.describeCluster(includesFenced: true)
         contacts = try await first.contacts(
             at: cluster.brokers.map(\.endpoint), milliseconds: min(Admin.contactMilliseconds, step / 2 + 1))
         if Finding.ofMajority(contacts) == nil {
             do throws(ClientError) {
-                quorum = try await Admin(client).within(milliseconds: step).describeQuorum()
+                quorum = try await admin.within(milliseconds: step).describeQuorum()
             } catch {
                 if error.code == .clusterAuthorizationFailed { throw error }
             }
         }
         quorumTime = SystemClock().wallClockMilliseconds()
 
-        var source = Admin(client)
+        var source = admin
         if let leader = quorum?.leaderID, cluster.brokers.contains(where: { $0.id == leader }) {
             let atLeader = source.asking(broker: leader)
             let asked = atLeader.within(milliseconds: step / 2)
