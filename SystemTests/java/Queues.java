@@ -164,8 +164,9 @@ final class Queues {
     private static List<ConsumerRecord<String, String>> receive(KafkaShareConsumer<String, String> member)
             throws Exception {
         var records = new ArrayList<ConsumerRecord<String, String>>();
+        // A poll that begins while a response arrives makes the client fetch, and so lock, further records.
         Scenario.await("records", () -> {
-            member.poll(Scenario.POLL).forEach(records::add);
+            member.poll(Scenario.PATIENCE).forEach(records::add);
             return !records.isEmpty();
         });
         return records;
