@@ -32,6 +32,7 @@ from kill import NO_RECOVERY, PATIENCE_SECONDS, delivered_offset
 
 TOPIC, GROUP, PARTITIONS = "numbers", "readers", 6
 SESSION_MS, HEARTBEAT_MS = 6000, 500
+STATIC_SESSION_MS = 45000
 SETTINGS = ["group.initial.rebalance.delay.ms=200"] + [
     f"group.consumer.{bound}{name}" for bound in ("min.", "")
     for name in (f"session.timeout.ms={SESSION_MS}", f"heartbeat.interval.ms={HEARTBEAT_MS}")]
@@ -68,7 +69,7 @@ def confluent_settings(options):
         return settings | {"group.protocol": "consumer"}
     strategy = "cooperative-sticky" if options.strategy == "cooperative" else "range,roundrobin"
     return settings | {
-        "session.timeout.ms": 45000 if options.static else SESSION_MS, "heartbeat.interval.ms": HEARTBEAT_MS,
+        "session.timeout.ms": options.session_ms, "heartbeat.interval.ms": HEARTBEAT_MS,
         "partition.assignment.strategy": strategy}
 
 
@@ -195,15 +196,14 @@ MEMBERS = {
 class Member:
     """A process, and what it has said."""
 
-    def __init__(self, library, options, bootstrap, instance=""):
+    def __init__(self, library, options, bootstrap, instance="", session_ms=SESSION_MS):
         self.library = library
         self.instance = instance
         self.seen = []
         self.changes = []
         self.process = subprocess.Popen(
             [sys.executable, "-B", os.path.abspath(__file__), "--member", library, "--bootstrap", bootstrap,
-             "--strategy", options.strategy, "--instance", instance,
-             *(["--static"] if getattr(options, "static", False) else [])],
+             "--strategy", options.strategy, "--instance", instance, "--session-ms", str(session_ms)],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
@@ -403,8 +403,8 @@ def static_members(options):
     broker = Cluster(options.program, options.directory, ["group.initial.rebalance.delay.ms=1000"])
     broker.start()
     make_topic(broker.bootstrap)
-    first = Member("confluent", options, broker.bootstrap, "one")
-    second = Member("confluent", options, broker.bootstrap, "two")
+    first = Member("confluent", options, broker.bootstrap, "one", STATIC_SESSION_MS)
+    second = Member("confluent", options, broker.bootstrap, "two", STATIC_SESSION_MS)
 
     def wait(condition, what):
         deadline = time.monotonic() + 30
@@ -419,7 +419,7 @@ def static_members(options):
     before, share = list(second.changes), first.changes[-1]
     for _ in range(3):
         first.end(signal.SIGKILL)
-        first = Member("confluent", options, broker.bootstrap, "one")
+        first = Member("confluent", options, broker.bootstrap, "one", STATIC_SESSION_MS)
         wait(lambda: first.changes, "no assignment after the restart")
         assert first.changes == [share], f"{first.changes} instead of {share}"
     time.sleep(1)
@@ -444,6 +444,7 @@ def main():
     parser.add_argument("--member", choices=MEMBERS)
     parser.add_argument("--bootstrap")
     parser.add_argument("--instance", default="")
+    parser.add_argument("--session-ms", type=int, default=SESSION_MS)
     parser.set_defaults(cuts=False)
     options = parser.parse_args()
     # The parent process may have blocked signals, and SIGTERM tells a member to leave.

@@ -16,7 +16,7 @@ private func parse(_ arguments: String...) throws -> BrokerOptions {
 }
 
 /// The figures of each result of a smoke run, by name.
-private func smoke(_ arguments: String..., duration: String = "1s") throws -> [[String: NSDictionary]] {
+private func smokeOnce(_ arguments: [String], duration: String) throws -> [[String: NSDictionary]] {
     let directory = TemporaryDirectory()
     let run = try Programs.run(
         Programs.built("dmq-bench"),
@@ -29,15 +29,18 @@ private func smoke(_ arguments: String..., duration: String = "1s") throws -> [[
     }
 }
 
-/// Repeats a run for longer if a slow machine has acknowledged nothing in it, so that a figure is missing.
+/// Repeats a run for ten seconds if the first one was too short for a slow machine.
 private func smoke(
-    needing name: String, in results: [Int], _ run: (_ isLong: Bool) throws -> [[String: NSDictionary]]
+    _ arguments: String..., duration: String = "1s",
+    needing isComplete: ([[String: NSDictionary]]) throws -> Bool = { _ in true }
 ) throws -> [[String: NSDictionary]] {
-    let short = try run(false)
-    let isComplete = results.filter(short.indices.contains).allSatisfy {
-        short[$0][name]?["median"] is Double && short[$0][name]?["baselineMedian"] is Double
-    }
-    return isComplete ? short : try run(true)
+    let short = try smokeOnce(arguments, duration: duration)
+    return try isComplete(short) ? short : smokeOnce(arguments, duration: "10s")
+}
+
+/// A figure is missing if nothing was acknowledged.
+private func has(_ name: String, _ figures: [String: NSDictionary]) -> Bool {
+    figures[name]?["median"] is Double && figures[name]?["baselineMedian"] is Double
 }
 
 /// The medians of dmq and of the baseline.
@@ -56,12 +59,11 @@ private final class SetClock: TimeSource {
 struct KeyedBenchTests {
     @Test("a keyed run at a rate includes rolls and deletions, and stands beside three C programs")
     func atRate() throws {
-        var figures: [String: NSDictionary] = [:]
         // A deletion follows several syncs, so a busy disk needs a longer run.
-        for duration in ["1s", "10s"] {
-            figures = try #require(smoke("keyed", "--nodes", "1", "--pace", "rate", duration: duration).first)
-            if try medians("segment deletions", figures).reduce(0, +) > 0 { break }
+        let results = try smoke("keyed", "--nodes", "1", "--pace", "rate") {
+            try medians("segment deletions", $0.first ?? [:]).reduce(0, +) > 0
         }
+        let figures = try #require(results.first)
         for name in ["acknowledged p50", "acknowledged p99, worst second", "CPU per batch"] {
             #expect(try medians(name, figures).allSatisfy { $0 > 0 }, "\(name)")
             let references = try #require(figures[name]?["references"] as? [String: Double])
@@ -99,11 +101,9 @@ struct KeyedBenchTests {
     @Test(
         "the cost of batches is measured with single records and with larger batches; --set overrides rolls")
     func batchCost() throws {
-        let results = try smoke(needing: "records per batch", in: [0, 1]) { isLong in
-            try smoke(
-                "batch-cost", "--nodes", "1", "--set", "log.roll.ms=3600000", "--set", "log.roll.jitter.ms=0",
-                duration: isLong ? "10s" : "1s")
-        }
+        let results = try smoke(
+            "batch-cost", "--nodes", "1", "--set", "log.roll.ms=3600000", "--set", "log.roll.jitter.ms=0"
+        ) { $0.allSatisfy { has("records per batch", $0) } }
         try #require(results.count == 2)
         #expect(try medians("records per batch", results[0]) == [1, 1])
         #expect(try medians("records per batch", results[1]).allSatisfy { $0 > 1 })
@@ -122,9 +122,7 @@ struct KeyedBenchTests {
 
     @Test("a scrub is measured alone and beside a producer, and a repair copies less than its segment")
     func scrub() throws {
-        let results = try smoke(needing: "acknowledged p99", in: [1]) { isLong in
-            try smoke("scrub", duration: isLong ? "10s" : "200ms")
-        }
+        let results = try smoke("scrub", duration: "200ms") { $0.contains { has("acknowledged p99", $0) } }
         try #require(results.count == 3)
         #expect(
             try (medians("throughput", results[0]) + medians("acknowledged p99", results[1])).allSatisfy {

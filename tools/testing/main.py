@@ -12,7 +12,7 @@ import checks
 import processes
 import swift_tests
 from report import Report, Result
-from suites import TIDY, Load, Suite, all_suites, suites_matching
+from suites import TIDY, Suite, all_suites, suites_matching
 from system_tests import run_system_tests
 
 
@@ -113,10 +113,8 @@ class Run:
         patterns: list[str] = self._arguments.patterns
         named = {suite for pattern in patterns for suite in suites_matching(pattern)}
         suites = [suite for suite in all_suites() if suite in named or (not patterns and suite is not TIDY)]
-        # Simulations and fuzzers have one thread. Under the thread sanitizer the former would take hours,
-        # and the latter would pass their limit of memory.
         if self._arguments.sanitize == "thread" and not patterns:
-            suites = [one for one in suites if one.load is not Load.SIMULATES and one.name != "FuzzTests"]
+            suites = [suite for suite in suites if suite.has_threads]
         if suites == [TIDY]:
             chosen = build.TIDY
         with self.report.phase("install"):

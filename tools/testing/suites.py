@@ -27,15 +27,18 @@ class Suite:
     packages: tuple[str, ...] = ()
     # Whether it runs other implementations from tools/python-environment.
     uses_python: bool = False
+    # Whether the thread sanitizer has work. Under it simulations would take hours, and fuzzers would pass
+    # their limit of memory.
+    has_threads: bool = True
 
 
 TIDY = Suite("TidyTests", uses_libraries=False)
 
 # Suites that differ from the defaults of Suite, those with the longest tests first.
 _SPECIAL = [
-    Suite("ClusterTests", Load.SIMULATES),
-    Suite("SimulationTests", Load.SIMULATES),
-    Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False),
+    Suite("ClusterTests", Load.SIMULATES, has_threads=False),
+    Suite("SimulationTests", Load.SIMULATES, has_threads=False),
+    Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False, has_threads=False),
     Suite("RaftControllerTests"),
     Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind")),
     Suite("DMQClientTests", Load.WAITS, uses_python=True),
@@ -46,6 +49,7 @@ _SPECIAL = [
     Suite("KafkaProtocolTests", uses_python=True),
     Suite("RecordFormatTests", uses_python=True),
     Suite("BaseTests", uses_libraries=False),
+    Suite("FuzzTests", has_threads=False),
     TIDY,
 ]
 
