@@ -164,6 +164,8 @@ class OldBroker(socketserver.StreamRequestHandler):
                 key, version = struct.unpack(">hh", request[:4])
                 if key == 1 and self.server.is_over_quota:
                     response = request[4:8] + struct.pack(">ihii", 100, 0, 0, 0)
+                elif key == 1 and self.server.fetch_errors:
+                    response = request[4:8] + struct.pack(">ihii", 0, self.server.fetch_errors.pop(), 0, 0)
                 elif key != 18:
                     self.server.seen.add((key, version))
                     broker.sendall(len(request).to_bytes(4) + request)

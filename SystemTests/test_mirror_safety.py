@@ -185,7 +185,7 @@ def altered(system):
     """The source, the target, and the server between them. The mirror has no topic yet."""
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), AlteredBroker) as server:
         server.daemon_threads, server.port, server.seen = True, free_port(), set()
-        server.is_over_quota, server.replacements = False, []
+        server.is_over_quota, server.replacements, server.fetch_errors = False, [], []
         threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
         port = server.server_address[1]
         east, west = Site(system, GUARDED, ("PLAINTEXT", server.port, port)), Site(system, GUARDED)

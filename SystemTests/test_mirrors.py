@@ -341,7 +341,7 @@ def test_tls_sasl_acls_and_the_throttle(system):
 def test_a_source_with_the_request_versions_and_quotas_of_kafka_2_1(system):
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), OldBroker) as old:
         old.daemon_threads, old.port, old.seen = True, free_port(), set()
-        old.is_over_quota = False
+        old.is_over_quota, old.fetch_errors = False, []
         threading.Thread(target=old.serve_forever, daemon=True).start()
         east, west = Site(system, None, ("PLAINTEXT", old.port, old.server_address[1])), Site(system)
         east.create()
@@ -349,6 +349,9 @@ def test_a_source_with_the_request_versions_and_quotas_of_kafka_2_1(system):
         east.commit(1)
         west.dmq(f"mirror create m --source 127.0.0.1:{old.server_address[1]} --topic t")
         eventually(lambda: west.field("endOffset") == [4])
+        # A session that the source has evicted is no reason to compare the logs again.
+        old.fetch_errors.append(KafkaError.FETCH_SESSION_ID_NOT_FOUND)
+        eventually(lambda: not old.fetch_errors)
         old.is_over_quota = True
         eventually(lambda: "a quota of the source" in str(west.status()["problems"]))
         assert west.status()["lagMs"] >= 3000
@@ -356,4 +359,5 @@ def test_a_source_with_the_request_versions_and_quotas_of_kafka_2_1(system):
         west.dmq("mirror promote m")
         old.shutdown()
     assert west.text(group="g") == "bc"
+    assert "FETCH_SESSION_ID_NOT_FOUND" not in str(system.logs())
     assert old.seen == {(key, KAFKA_2_1[key]) for key in (1, 2, 3, 9, 16, 29, 32)}

@@ -1,8 +1,10 @@
+import Base
 import KafkaProtocol
 import RecordFormat
 import SimulationKit
 import SystemIO
 import Testing
+import Transport
 
 @testable import Broker
 
@@ -71,15 +73,23 @@ struct FetchSessionTests {
         #expect(try client.fetched().0.errorCode == .fetchSessionIDNotFound)
     }
 
-    @Test("Abandoned sessions do not pile up while slots are free, and one in use stays")
+    @Test("A resting session is given up although slots are free, but only if its connection has ended")
     func abandonedSessions() throws {
-        let sessions = FetchSessions(slotCount: 1000, seed: 1)
-        let used = try #require(sessions.make(partCount: 1, usesTopicIDs: true, isPrivileged: false, now: 0))
-        for turn: UInt64 in 1...20 {
-            used.lastUsed = turn * FetchSessions.evictionNanoseconds
-            _ = sessions.make(partCount: 1, usesTopicIDs: true, isPrivileged: true, now: used.lastUsed)
+        let node = try TestNode(lanes: 1)
+        let clients = [try node.client(), try node.client()]
+        let ids: [Int32] = try clients.map { client in
+            try client.metadata(["events"])
+            try client.send(BrokerClient.fetch("events", [(0, 0)], session: (0, 0)), version: 12)
+            return try client.fetched().0.sessionID
         }
-        #expect(sessions.count == 3 && sessions[used.id] === used)
+        let kept = Locked<[Int32]>([])
+        node.node.lanes.performAndWait { broker in
+            let sessions = broker.service(FetchService.self).sessions
+            sessions[ids[0]]?.connection?.close(because: "the client has died")
+            _ = sessions.make(partCount: 1, usesTopicIDs: true, isPrivileged: false, now: .max / 2)
+            kept.withLock { $0 = ids.filter { sessions[$0] != nil } }
+        }
+        withExtendedLifetime(clients) { #expect(kept.withLock { $0 } == [ids[1]]) }
     }
 
     @Test("There are as many sessions as slots; one that rests makes room, a larger one displaces")

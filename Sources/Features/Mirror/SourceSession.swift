@@ -89,6 +89,12 @@ public struct SourceSession: Sendable {
         one.topic == other.topic ? one.partition < other.partition : one.topic < other.topic
     }
 
+    /// Has the next request begin a new session with the same partitions; false if there was no session.
+    public mutating func restart() -> Bool {
+        defer { noteResponse(sessionID: 0) }
+        return id != 0
+    }
+
     /// Advances the session after a response without an error.
     public mutating func noteResponse(sessionID: Int32) {
         id = sessionID

@@ -155,6 +155,7 @@ enum FetchHandler {
                     isPrivileged: replica != nil && isFromBroker(context), now: now
                 )
             else { return nil }
+            made.connection = context.connection
             session = made
         } else {
             guard let known = sessions[request.sessionID] else { throw .init(code: .fetchSessionIDNotFound) }

@@ -1,5 +1,6 @@
 internal import KafkaProtocol
 internal import RecordFormat
+internal import Transport
 
 /// Names a partition within a session: by the topic's ID where the client knows it, else by its name.
 struct FetchSessionKey: Hashable {
@@ -32,6 +33,8 @@ final class FetchSession {
     let isPrivileged: Bool
     let createdAt: UInt64
     var lastUsed: UInt64
+    /// The connection on which it began.
+    var connection: Connection?
     /// Of the next request.
     var epoch: Int32 = 1
     /// In the order in which they get room in a response. While a fetch is under way they are only added to.
@@ -96,6 +99,7 @@ final class FetchSession {
     func close() {
         fetch.take()?.expire()
         removeAll()
+        connection = nil
     }
 
     private func removeAll() {

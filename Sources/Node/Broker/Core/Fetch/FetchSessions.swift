@@ -1,4 +1,5 @@
 internal import Base
+internal import Transport
 
 /// The fetch sessions of one lane: so many, then the one that is missed least makes room.
 final class FetchSessions {
@@ -6,7 +7,7 @@ final class FetchSessions {
     private let slotCount: Int
     private var generator: SeededGenerator
 
-    /// A session that was not used for so long is given up, in nanoseconds. Its client begins a new one.
+    /// A session that was not used for so long makes room for any other, in nanoseconds; as in Kafka.
     static let evictionNanoseconds: UInt64 = 120_000_000_000
 
     init(slotCount: Int, seed: UInt64) {
@@ -41,12 +42,14 @@ final class FetchSessions {
 
     private func makeRoom(partCount: Int, isPrivileged: Bool, now: UInt64) -> Bool {
         // Clients that die, and followers that restart, leave their sessions behind with all partitions.
-        let abandoned = sessions.values.filter {
-            now > $0.lastUsed &+ Self.evictionNanoseconds && ($0.fetch == nil || sessions.count >= slotCount)
-        }
-        for session in abandoned { remove(session.id) }
+        let resting = sessions.values.filter { now > $0.lastUsed &+ Self.evictionNanoseconds }
+        for session in resting where session.connection?.isClosed == true { remove(session.id) }
         if sessions.count < slotCount { return true }
-        // The smallest goes if it had its time and is worth less: of a client where a follower asks, or of
+        if let oldest = resting.min(by: { $0.lastUsed < $1.lastUsed }) {
+            remove(oldest.id)
+            return true
+        }
+        // Else the smallest, if it had its time and is worth less: of a client where a follower asks, or of
         // fewer partitions.
         let candidates = sessions.values.filter { !$0.isPrivileged || isPrivileged }
         guard let least = candidates.min(by: { rank($0) < rank($1) }) else { return false }
