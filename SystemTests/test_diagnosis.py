@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 
 import pytest
 
@@ -101,6 +102,28 @@ def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
         for process in (chaos, up):
             process.terminate()
             process.wait(120)
+
+
+def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(system):
+    cluster = Cluster(system, {"broker.session.timeout.ms": 60_000})
+    cluster.dmq("queue", "create", "events", "-p", 6)
+    cluster.fill(60)
+    cluster.dmq("consume", "events", "--share", "events", "--exit")
+    leader = cluster.http(1, "/api/v1/raft/status")[1]["leaderId"]
+    node = 2 if leader == 3 else 3
+    log = max(cluster.data(1).glob("events-*/*.log"), key=lambda file: file.stat().st_size)
+    for copy in cluster.folder.glob(f"*/{log.parent.name}/{log.name}"):
+        with copy.open("r+b") as file:
+            file.seek(100)
+            file.write(b"damage")
+    cluster.dmq("cluster", "scrub", status=None)
+    cluster.running[node].send_signal(signal.SIGSTOP)
+    try:
+        report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1]).output
+    finally:
+        cluster.running[node].send_signal(signal.SIGCONT)
+    assert "ListGroups" not in report
+    assert "damaged" in report
 
 
 def voter_states(cluster):

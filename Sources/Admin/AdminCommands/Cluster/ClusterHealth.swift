@@ -41,6 +41,8 @@ struct ClusterHealth {
         var balance: BalanceStatus?
         var mirrors: [ManageMirrorResponse.Status] = []
         var integrity: [NodeIntegrity] = []
+        /// Whether no broker has described damage in time.
+        var lacksIntegrity = false
     }
 
     /// A partition whose replicas move between brokers. That is no problem.
@@ -87,6 +89,9 @@ struct ClusterHealth {
         let diagnosis = Diagnosis(report.facts)
         problems = diagnosis.problems
         notes = diagnosis.notes
+        if report.lacksIntegrity {
+            notes.append("no broker has told in time whether files are damaged; try a longer --timeout")
+        }
         advice = diagnosis.advice.map { Advice(text: $0.text, command: $0.remedy) }
         advice += FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
             Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
@@ -98,7 +103,8 @@ struct ClusterHealth {
             Finding.ofVoters(count: voterCount) == nil ? "all is well: " : "works, but no voter may fail: "
         summary =
             "\(problems.isEmpty ? verdict : "")\(counted(report.cluster.brokers.count, "broker")), "
-            + "\(counted(voterCount, "voter")), \(counted(report.topics.count, "topic")) with "
+            + (voterCount > 0 ? "\(counted(voterCount, "voter")), " : "")
+            + "\(counted(report.topics.count, "topic")) with "
             + counted(states.count, "partition")
     }
 
@@ -199,7 +205,6 @@ extension ClusterHealth.Report {
         async let answers = try? last.describeLogDirectories()
         async let values = last.values(of: Self.reserveSetting, atBrokers: online)
         async let unreadable = try? last.unreadableSettings()
-        async let queues = last.queueProblems(at: online)
         async let levels = try? last.describeFeatures()
         let (hasController, described) = (quorum != nil, topics)
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
@@ -207,7 +212,6 @@ extension ClusterHealth.Report {
         async let electable = Self.candidates(in: described, last)
 
         unreadableSettings = await unreadable
-        queueProblems = await queues
         replication = await followers
         balance = await balancing
         mirrors = await mirroring ?? []
@@ -222,9 +226,17 @@ extension ClusterHealth.Report {
         }
         reserves = await values.compactMapValues { Int64($0) }
 
-        // This request comes last: while a broker waits for its peers, it holds back the later responses of
-        // the connection.
-        var scrubbers = ScrubContact(source.within(milliseconds: step), cluster, contacts: contacts)
-        integrity = (try? await scrubbers.ask(.describe))?.reports ?? []
+        // These requests come last, and one at a time: while a broker waits for its peers, it holds back the
+        // later responses of the connection.
+        let silent = silentBrokers.keys.sorted()
+        var scrubbers = ScrubContact(
+            source.within(milliseconds: step), cluster, contacts: contacts, silent: silent)
+        do {
+            integrity = try await scrubbers.ask(.describe).reports
+        } catch {
+            lacksIntegrity = (error as? ClientError)?.recovery == .retry
+        }
+        let answering = online.filter { !silent.contains($0) }
+        queueProblems = await source.within(milliseconds: step).queueProblems(at: answering)
     }
 }
