@@ -89,9 +89,11 @@ struct MetadataDamageTests {
             if round % 5 == 0, let process = victim.process {
                 while process.queue.pendingCount > 0 { process.queue.step() }
                 let paths = victim.disk.metadataFiles.filter { !$0.value.isEmpty }.keys.sorted()
-                let path = try #require(paths.randomElement(using: &generator))
-                let damage = try #require(kinds.randomElement(using: &generator))
-                try damage.apply(to: path, on: victim.disk)
+                // Earlier damage, or its repair, may have left no file with content.
+                if let path = paths.randomElement(using: &generator) {
+                    let damage = try #require(kinds.randomElement(using: &generator))
+                    try damage.apply(to: path, on: victim.disk)
+                }
             }
             for node in simulation.nodes where node.process != nil { try node.scrub() }
         }
