@@ -25,6 +25,14 @@ struct BufferPoolTests {
         #expect(pool.keptByteCount == 0)
     }
 
+    @Test("a job's buffer is zeroed and writable to its end", arguments: [1, 65_535, 65_536, 1_000_001])
+    func jobBuffer(byteCount: Int) {
+        let buffer = IOBuffer.forJob(byteCount: byteCount)
+        #expect(buffer.byteCount == byteCount && (0..<byteCount).allSatisfy { buffer.byte(at: $0) == 0 })
+        buffer.copy(BufferSlice(IOBuffer(copying: [7])), to: byteCount - 1)
+        #expect(buffer.byte(at: byteCount - 1) == 7)
+    }
+
     @Test("a buffer holds what was asked for, and wastes at most a fifth")
     func sizes() {
         for wanted in stride(from: 512, to: 300_000, by: 61) {

@@ -14,7 +14,7 @@ struct PartReader {
     init(_ parts: [ObjectPart]) {
         byteCount = parts.reduce(0) { $0 + $1.byteCount }
         rest = parts.filter { $0.byteCount > 0 }[...]
-        buffer = IOBuffer(byteCount: Int(min(max(byteCount, 1), Self.pieceByteCount)))
+        buffer = IOBuffer.forJob(byteCount: Int(min(max(byteCount, 1), Self.pieceByteCount)))
     }
 
     /// The next piece, which is valid until the next call; nil at the end.

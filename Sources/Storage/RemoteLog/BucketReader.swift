@@ -165,7 +165,8 @@ public struct BucketReader: Sendable {
     public func read(
         _ chunk: SegmentIndex.Chunk, of segment: RemoteSegment, _ keys: PartitionKeys, pool: BufferPool? = nil
     ) throws(ObjectStoreError) -> BufferSlice {
-        let buffer = pool?.takeAlways(byteCount: chunk.byteCount) ?? IOBuffer(byteCount: chunk.byteCount)
+        let buffer =
+            pool?.takeAlways(byteCount: chunk.byteCount) ?? IOBuffer.forJob(byteCount: chunk.byteCount)
         let (key, batches) = (keys.key(of: segment), BufferSlice(buffer, 0..<chunk.byteCount))
         guard try store.read(key, at: chunk.position, into: batches) == chunk.byteCount,
             CRC32C.checksum(batches.bytes) == chunk.checksum

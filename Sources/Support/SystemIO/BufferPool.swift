@@ -95,7 +95,7 @@ public final class BufferPool: Sendable {
             state.idleCounts[number] = min(state.idleCounts[number], state.free[number].count)
             return Address(pointer: pointer)
         }
-        let base = known?.pointer ?? .allocate(byteCount: classByteCount, alignment: 4096)
+        let base = known?.pointer ?? IOBuffer.allocate(classByteCount)
         return IOBuffer(base, byteCount: classByteCount, from: self)
     }
 

@@ -33,7 +33,7 @@ struct BatchReader: ~Copyable {
         } catch {
             throw Self.failure(error, gate)
         }
-        buffer = IOBuffer(byteCount: max(bufferByteCount, RecordBatchHeader.byteCount))
+        buffer = IOBuffer.forJob(byteCount: max(bufferByteCount, RecordBatchHeader.byteCount))
     }
 
     /// Converts a read error to a `CleaningError`. If compaction was cancelled, the result is `cancelled`,

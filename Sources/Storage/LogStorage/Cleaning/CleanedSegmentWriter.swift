@@ -46,7 +46,7 @@ struct CleanedSegmentWriter: ~Copyable {
                     at: plan.filePath(.transactionIndex, baseOffset, suffix: .cleaned),
                     baseOffset: baseOffset,
                     fileSystem),
-                buffer: IOBuffer(byteCount: max(bufferByteCount, RecordBatchHeader.byteCount)))
+                buffer: IOBuffer.forJob(byteCount: max(bufferByteCount, RecordBatchHeader.byteCount)))
         } catch {
             throw failure(error, plan)
         }

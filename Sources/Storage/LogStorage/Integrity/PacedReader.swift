@@ -9,7 +9,7 @@ final class PacedReader {
     typealias Pause = (_ byteCount: Int, _ nanoseconds: UInt64) -> Bool
 
     let file: any File
-    let buffer = IOBuffer(byteCount: Int(ReadBudget.sharedPieceByteCount))
+    let buffer = IOBuffer.forJob(byteCount: Int(ReadBudget.sharedPieceByteCount))
     /// The error of an unreadable page.
     private(set) var failure: IOError?
     /// Below this position the bytes are read from the disk even if they are cached.

@@ -112,7 +112,7 @@ final class JournalChore: DiskJob, @unchecked Sendable {
                 try file?.allocate(range)
             case .grow(let range): try file?.allocate(range)
             case .zero(let range):
-                let zeros = IOBuffer(byteCount: max(range.count, IOBuffer.alignedByteCount))
+                let zeros = IOBuffer.forJob(byteCount: max(range.count, IOBuffer.alignedByteCount))
                 try file?.write([BufferSlice(zeros, 0..<range.count)], at: range.lowerBound)
             case .remove: try file?.remove()
             }

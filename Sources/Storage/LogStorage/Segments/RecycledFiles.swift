@@ -77,7 +77,7 @@ public final class RecycledFiles: @unchecked Sendable {
     /// Overwrites the file with zeros and syncs it. Its blocks stay allocated and written.
     private func clear(_ claim: Claim) throws(IOError) {
         let file = try fileSystem.open(claim.path, .readWrite)
-        let zeros = IOBuffer(byteCount: Int(min(claim.byteCount, Self.pieceByteCount)))
+        let zeros = IOBuffer.forJob(byteCount: Int(min(claim.byteCount, Self.pieceByteCount)))
         var position: Int64 = 0
         while position < claim.byteCount {
             let byteCount = min(Int64(zeros.byteCount), claim.byteCount - position)

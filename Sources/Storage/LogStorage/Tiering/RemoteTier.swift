@@ -73,7 +73,7 @@ public struct ClosedSegment: Sendable {
 
     /// Reads all batches, and verifies their checksums and the order of their offsets.
     public func forEachBatch(_ body: (RecordBatchHeader, BufferSlice) -> Void) throws(LogError) {
-        let buffer = IOBuffer(
+        let buffer = IOBuffer.forJob(
             byteCount: min(Int(byteCount), SegmentScanner.windowByteCount) + RecordBatchHeader.byteCount)
         do {
             var scanner = try SegmentScanner(
