@@ -309,7 +309,8 @@ def check_levels(samples):
     if third < 3:
         return
     # A single sample may fall into a burst, so the medians show a slow rise and the maxima a growing peak.
-    for series, (rise, peak) in zip(zip(*samples, strict=True), [(1.5, 8), (15, 30), (4, 4)] * 2, strict=True):
+    bounds = [(1.5, 8), (15, 30), (4, 4)] * 2
+    for series, (rise, peak) in zip(zip(*samples, strict=True), bounds, strict=True):
         middle, last = series[third:-third], series[-third:]
         assert median(last) <= median(middle) + rise, series
         assert max(last) <= 1.1 * max(middle) + peak, series

@@ -119,11 +119,11 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
     cluster.dmq("cluster", "scrub", status=None)
     cluster.running[node].send_signal(signal.SIGSTOP)
     try:
-        report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1]).output
+        report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1])
     finally:
         cluster.running[node].send_signal(signal.SIGCONT)
-    assert "ListGroups" not in report
-    assert "damaged" in report
+    assert "ListGroups" not in report.output
+    assert "damaged" in report.output
 
 
 def voter_states(cluster):

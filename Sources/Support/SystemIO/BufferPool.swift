@@ -20,7 +20,7 @@ public final class BufferPool: Sendable {
         /// The free blocks, indexed by size class.
         var free: [ContiguousArray<UnsafeMutableRawPointer>] = Array(repeating: [], count: classCount)
         var keptBytes = 0
-        /// For each size class, how many of its first free blocks nobody has taken since `releaseIdle`.
+        /// For each size class, how many of its first free blocks were not taken since `releaseIdle`.
         var idleCounts: [Int] = Array(repeating: 0, count: classCount)
         /// Callbacks of callers that wait for memory; each is called once, when memory is released.
         var onRelease: [@Sendable () -> Void] = []
@@ -144,7 +144,7 @@ public final class BufferPool: Sendable {
     /// Gives all free memory back to the system.
     public func trim() { release(onlyIdle: false) }
 
-    /// Gives back the free memory that nobody has taken since the last call. Otherwise each size class would
+    /// Gives back the free memory that was not taken since the last call. Otherwise each size class would
     /// keep what its largest burst needed, and rare sizes would fill the pool over hours.
     public func releaseIdle() { release(onlyIdle: true) }
 

@@ -225,9 +225,12 @@ extension ClusterHealth.Report {
             }
         }
         reserves = await values.compactMapValues { Int64($0) }
+        await addDamageAndQueues(source, online: online, step: step)
+    }
 
-        // These requests come last, and one at a time: while a broker waits for its peers, it holds back the
-        // later responses of the connection.
+    /// These requests come last, and one at a time: while a broker waits for its peers, it holds back the
+    /// later responses of the connection.
+    private mutating func addDamageAndQueues(_ source: Admin, online: [Int32], step: Int64) async {
         let silent = silentBrokers.keys.sorted()
         var scrubbers = ScrubContact(
             source.within(milliseconds: step), cluster, contacts: contacts, silent: silent)

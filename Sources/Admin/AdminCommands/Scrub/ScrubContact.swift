@@ -14,7 +14,7 @@ struct ScrubContact {
 
     /// - Parameter contacts: the broker that reaches the most nodes is asked first, and does not wait for the
     ///   others. So one late probe or one broken link hides no node's damage.
-    /// - Parameter silent: brokers that have not answered the client. They are skipped if no contact is known.
+    /// - Parameter silent: brokers that have not answered the client. Without contacts they are skipped.
     init(_ admin: Admin, _ cluster: ClusterDescription, contacts: [NodeContact] = [], silent: [Int32] = []) {
         let online = cluster.brokers.filter { !$0.isFenced }.map(\.id)
         let best = contacts.filter { online.contains($0.node) }.min {
