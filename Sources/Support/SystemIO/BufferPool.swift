@@ -15,10 +15,9 @@ public final class BufferPool: Sendable {
     private let isWaitedFor = Atomic<Bool>(false)
     private let state: Locked<FreeMemory>
 
-    private struct FreeMemory: @unchecked Sendable {
-        // @unchecked: accessed only with the mutex held; no other references to this memory exist.
+    private struct FreeMemory: Sendable {
         /// The free blocks, indexed by size class.
-        var free: [ContiguousArray<UnsafeMutableRawPointer>] = Array(repeating: [], count: classCount)
+        var free: [ContiguousArray<MemoryBlock>] = Array(repeating: [], count: classCount)
         var keptBytes = 0
         /// For each size class, how many of its first free blocks were not taken since `releaseIdle`.
         var idleCounts: [Int] = Array(repeating: 0, count: classCount)
@@ -35,10 +34,7 @@ public final class BufferPool: Sendable {
         state = Locked(FreeMemory())
     }
 
-    deinit {
-        let all = state.withLock { $0.free }
-        for pointers in all { for pointer in pointers { pointer.deallocate() } }
-    }
+    deinit { trim() }
 
     /// Bytes that buffers take up now.
     public var usedByteCount: Int { usedBytes.load(ordering: .relaxed) }
@@ -89,19 +85,18 @@ public final class BufferPool: Sendable {
 
     /// One that is counted already.
     private func buffer(_ number: Int, _ classByteCount: Int) -> IOBuffer {
-        let known = state.withLock { state -> Address? in
-            guard let pointer = state.free[number].popLast() else { return nil }
+        let known = state.withLock { state -> MemoryBlock? in
+            guard let block = state.free[number].popLast() else { return nil }
             state.keptBytes -= classByteCount
             state.idleCounts[number] = min(state.idleCounts[number], state.free[number].count)
-            return Address(pointer: pointer)
+            return block
         }
-        let base = known?.pointer ?? IOBuffer.allocate(classByteCount)
-        return IOBuffer(base, byteCount: classByteCount, from: self)
-    }
-
-    private struct Address: @unchecked Sendable {
-        // @unchecked: the memory has one owner at a time, the holder of this value.
-        let pointer: UnsafeMutableRawPointer
+        // Beyond what the pool keeps, blocks may be freed after one use, and malloc reuses those.
+        let block =
+            known
+            ?? MemoryBlock(
+                byteCount: classByteCount, mayMap: usedByteCount + keptByteCount <= keptLimitByteCount)
+        return IOBuffer(block, byteCount: classByteCount, from: self)
     }
 
     /// Whether `acquire` would succeed now. Another thread may acquire the memory first.
@@ -110,16 +105,15 @@ public final class BufferPool: Sendable {
             <= limitByteCount
     }
 
-    func takeBack(_ base: UnsafeMutableRawPointer, _ byteCount: Int) {
+    func takeBack(_ block: MemoryBlock, _ byteCount: Int) {
         let number = Self.sizeClass(for: byteCount).number
-        let address = Address(pointer: base)
         let isKept = state.withLock { state in
             if state.keptBytes + byteCount > keptLimitByteCount { return false }
-            state.free[number].append(address.pointer)
+            state.free[number].append(block)
             state.keptBytes += byteCount
             return true
         }
-        if !isKept { base.deallocate() }
+        if !isKept { block.release(byteCount: byteCount) }
         usedBytes.subtract(byteCount, ordering: .sequentiallyConsistent)
         if isWaitedFor.load(ordering: .sequentiallyConsistent) { tellWaiters() }
     }
@@ -153,16 +147,16 @@ public final class BufferPool: Sendable {
 
     private func release(onlyIdle: Bool) {
         let released = state.withLock { state in
-            var released: [Address] = []
+            var released: [(block: MemoryBlock, byteCount: Int)] = []
             for number in state.free.indices {
                 let count = onlyIdle ? state.idleCounts[number] : state.free[number].count
-                released += state.free[number].prefix(count).map { Address(pointer: $0) }
+                released += state.free[number].prefix(count).map { ($0, Self.byteCount(ofClass: number)) }
                 state.free[number].removeFirst(count)
                 state.idleCounts[number] = state.free[number].count
                 state.keptBytes -= count * Self.byteCount(ofClass: number)
             }
             return released
         }
-        for address in released { address.pointer.deallocate() }
+        for (block, byteCount) in released { block.release(byteCount: byteCount) }
     }
 }

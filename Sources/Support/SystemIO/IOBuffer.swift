@@ -7,38 +7,27 @@ internal import Glibc
 /// be modified until that write has completed.
 public final class IOBuffer: @unchecked Sendable {
     // @unchecked: the pointer and the size never change; the bytes follow the ownership rule above.
-    let base: UnsafeMutableRawPointer
+    private let block: MemoryBlock
+    var base: UnsafeMutableRawPointer { block.base }
     public let byteCount: Int
     /// Where the memory goes back to; nil when it is the buffer's own.
     private let pool: BufferPool?
-    private var isMapped = false
 
     /// Smaller buffers do not begin at a page. Aligning leaves a gap before each of them, which malloc cannot
     /// use for the next one: reading a small file of each partition left 8 KiB of such gaps for each.
     public static let alignedByteCount = 64 << 10
 
     /// - Parameter byteCount: size in bytes; at least 1. The bytes are zero.
-    public init(byteCount: Int) {
+    public convenience init(byteCount: Int) { self.init(byteCount: byteCount, mayMap: false) }
+
+    /// A zeroed buffer for a job in the background, whose pages return to the kernel with it.
+    public static func forJob(byteCount: Int) -> IOBuffer { IOBuffer(byteCount: byteCount, mayMap: true) }
+
+    private init(byteCount: Int, mayMap: Bool) {
         self.byteCount = byteCount
         pool = nil
-        base = Self.allocate(max(byteCount, 1))
-        base.initializeMemory(as: UInt8.self, repeating: 0, count: max(byteCount, 1))
-    }
-
-    static func allocate(_ byteCount: Int) -> UnsafeMutableRawPointer {
-        .allocate(byteCount: byteCount, alignment: byteCount < alignedByteCount ? 16 : 4096)
-    }
-
-    /// A zeroed buffer for a job in the background, whose pages return to the kernel with it. Malloc would
-    /// keep them at the end of each worker's heap, where `ProcessHeap.releaseFreePages` does not reach.
-    public static func forJob(byteCount: Int) -> IOBuffer {
-        guard byteCount >= alignedByteCount,
-            let pages = mmap(nil, byteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
-            pages != MAP_FAILED
-        else { return IOBuffer(byteCount: byteCount) }
-        let buffer = IOBuffer(pages, byteCount: byteCount, from: nil)
-        buffer.isMapped = true
-        return buffer
+        block = MemoryBlock(byteCount: byteCount, mayMap: mayMap)
+        if !block.isMapped { base.initializeMemory(as: UInt8.self, repeating: 0, count: max(byteCount, 1)) }
     }
 
     /// A buffer with a copy of `bytes`.
@@ -49,21 +38,15 @@ public final class IOBuffer: @unchecked Sendable {
         }
     }
 
-    /// A buffer of memory that goes back to `pool`, if there is one.
-    init(_ base: UnsafeMutableRawPointer, byteCount: Int, from pool: BufferPool?) {
-        self.base = base
+    /// A buffer of memory that goes back to `pool`.
+    init(_ block: MemoryBlock, byteCount: Int, from pool: BufferPool) {
+        self.block = block
         self.byteCount = byteCount
         self.pool = pool
     }
 
     deinit {
-        if let pool {
-            pool.takeBack(base, byteCount)
-        } else if isMapped {
-            munmap(base, byteCount)
-        } else {
-            base.deallocate()
-        }
+        if let pool { pool.takeBack(block, byteCount) } else { block.release(byteCount: byteCount) }
     }
 
     /// Copies `source` to `position`. Traps when it does not fit.

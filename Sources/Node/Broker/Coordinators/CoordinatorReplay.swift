@@ -36,7 +36,7 @@ struct CoordinatorReplay {
     private(set) var nextOffset: Offset?
     private(set) var recordCount = 0
     private let decompressor = Decompressor()
-    private var buffer = IOBuffer(byteCount: 64 << 10)
+    private var buffer = IOBuffer.forJob(byteCount: 64 << 10)
 
     /// How many bytes are read in one go, where the first batch is not larger.
     private static let pieceByteCount = 1 << 20

@@ -49,7 +49,7 @@ final class JournalFile: Sendable {
 
     /// Makes header and name durable.
     func prepare() throws(IOError) {
-        let header = IOBuffer(byteCount: IOBuffer.alignedByteCount)
+        let header = IOBuffer.forJob(byteCount: IOBuffer.alignedByteCount)
         JournalFormat.storeFileHeader(salt: salt, in: header)
         try write([BufferSlice(header, 0..<JournalFormat.blockByteCount)], at: 0)
         try names.sync()
