@@ -5,6 +5,7 @@ internal import LogStorage
 internal import Queues
 internal import Replication
 internal import Settings
+internal import SystemIO
 internal import Transport
 
 /// Acknowledgements and fetches of members.
@@ -195,8 +196,15 @@ extension LedQueue {
         let cachedUntil = core.coldReads.trustEnd
         afterWrite { [self] refusal in
             if refusal != nil || core.lane.now <= cachedUntil { return complete(refusal == nil) }
-            let reload = { (log: QueueLog) throws(LogError) in
-                try log.load(delivery.records.all.map(\.offsets))
+            let reload = { (log: QueueLog) throws(LogError) -> Bool in
+                guard try log.load(delivery.records.all.map(\.offsets)) else { return false }
+                if log.access.isBlocking { return true }
+                // After an eviction, trim or compaction, the response has files that the log did not load.
+                for case .file(let region) in regions {
+                    let end = region.position + Int64(region.byteCount)
+                    if !region.file.isCached(region.position..<end) { return false }
+                }
+                return true
             }
             withLog(reload) { [self] result in
                 complete((try? result.get()) == true && self.state === state)
