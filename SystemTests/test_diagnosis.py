@@ -7,6 +7,7 @@ import signal
 import pytest
 
 from clusters import Cluster, http
+from damaged_logs import flip
 from scripts.ports import free_port, reserve
 from scripts.waiting import wait_for
 
@@ -113,9 +114,7 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
     node = 2 if leader == 3 else 3
     log = max(cluster.data(1).glob("events-*/*.log"), key=lambda file: file.stat().st_size)
     for copy in cluster.folder.glob(f"*/{log.parent.name}/{log.name}"):
-        with copy.open("r+b") as file:
-            file.seek(100)
-            file.write(b"damage")
+        flip(copy, 100)
     cluster.dmq("cluster", "scrub", status=None)
     cluster.running[node].send_signal(signal.SIGSTOP)
     try:
@@ -123,7 +122,7 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
     finally:
         cluster.running[node].send_signal(signal.SIGCONT)
     assert "ListGroups" not in report.output
-    assert "damaged" in report.output
+    assert "cannot repair damaged records" in report.output
 
 
 def voter_states(cluster):
