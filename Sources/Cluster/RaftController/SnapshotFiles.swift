@@ -202,7 +202,7 @@ struct BatchFile {
     let file: any File
     let endPosition: Int64
     private(set) var position: Int64 = 0
-    private var buffer = IOBuffer.forJob(byteCount: 64 << 10)
+    private var buffer = IOBuffer(byteCount: 64 << 10)
 
     init(file: any File, from position: Int64 = 0, endPosition: Int64) {
         self.file = file
