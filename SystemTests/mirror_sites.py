@@ -2,9 +2,6 @@
 
 import contextlib
 import json
-import socket
-import socketserver
-import struct
 import subprocess
 import urllib.request
 
@@ -25,8 +22,6 @@ QUICK = {
     "log.cleaner.backoff.ms": 100,
     "share.coordinator.state.topic.num.partitions": 1,
 }
-# The newest versions of Kafka 2.1 by API key, for all requests of a mirror.
-KAFKA_2_1 = {1: 10, 2: 4, 3: 7, 9: 5, 16: 2, 17: 1, 18: 2, 29: 1, 32: 2, 36: 0}
 
 
 class Site:
@@ -149,31 +144,3 @@ def restart_with(site, replacements):
             written += batch[:17] + checksum(batch[21:]) + batch[21:]
         file.write_bytes(written + rest)
     site.start()
-
-
-class OldBroker(socketserver.StreamRequestHandler):
-    """Answers ApiVersions and throttled fetches as Kafka 2.1 does, and passes other requests on."""
-
-    def handle(self):
-        with (
-            contextlib.suppress(OSError),
-            socket.create_connection(("127.0.0.1", self.server.port)) as broker,
-        ):
-            responses = broker.makefile("rb")
-            while request := self.rfile.read(int.from_bytes(self.rfile.read(4))):
-                key, version = struct.unpack(">hh", request[:4])
-                if key == 1 and self.server.is_over_quota:
-                    response = request[4:8] + struct.pack(">ihii", 100, 0, 0, 0)
-                elif key == 1 and self.server.fetch_errors:
-                    response = request[4:8] + struct.pack(">ihii", 0, self.server.fetch_errors.pop(), 0, 0)
-                elif key != 18:
-                    self.server.seen.add((key, version))
-                    broker.sendall(len(request).to_bytes(4) + request)
-                    response = responses.read(int.from_bytes(responses.read(4)))
-                elif version > KAFKA_2_1[key]:
-                    response = request[4:8] + struct.pack(">hi", 35, 0)
-                else:
-                    table = b"".join(struct.pack(">hhh", api, 0, last) for api, last in KAFKA_2_1.items())
-                    response = request[4:8] + struct.pack(">hi", 0, len(KAFKA_2_1)) + table
-                    response += bytes(4 if version else 0)
-                self.wfile.write(len(response).to_bytes(4) + response)

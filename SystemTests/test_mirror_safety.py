@@ -1,17 +1,15 @@
 """A mirror allows no more than its source, and deletes nothing for a damaged, empty or old source."""
 
 import shutil
-import socketserver
 import struct
-import threading
 
 import pytest
 from confluent_kafka.admin import NewPartitions
 
 from harness import AUTHORIZER
-from mirror_sites import OldBroker, Site
+from mirror_sites import Site
+from relays import OldBroker
 from scripts.frames import request, text_field
-from scripts.ports import free_port
 from scripts.waiting import eventually
 
 QUICK = {"dmq.mirror.metadata.interval.ms": 50}
@@ -167,31 +165,13 @@ def test_a_stopped_copy_keeps_its_retention(system):
     assert "123456789" not in west.get("/api/v1/metadata/topics/t")
 
 
-class AlteredBroker(OldBroker):
-    """Kafka 2.1, with the server's `replacements` in all responses."""
-
-    def setup(self):
-        super().setup()
-        self.wfile.write = self.write_altered
-
-    def write_altered(self, data):
-        for old, new in self.server.replacements:
-            data = data.replace(old, new)
-        self.connection.sendall((len(data) - 4).to_bytes(4) + data[4:])
-
-
 @pytest.fixture
 def altered(system):
     """The source, the target, and the server between them. The mirror has no topic yet."""
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), AlteredBroker) as server:
-        server.daemon_threads, server.port, server.seen = True, free_port(), set()
-        server.is_over_quota, server.replacements, server.fetch_errors = False, [], []
-        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
-        port = server.server_address[1]
-        east, west = Site(system, GUARDED, ("PLAINTEXT", server.port, port)), Site(system, GUARDED)
-        west.dmq(f"mirror create m --source 127.0.0.1:{port} --topic t")
+    with OldBroker() as server:
+        east, west = Site(system, GUARDED, server.listener), Site(system, GUARDED)
+        west.dmq(f"mirror create m --source {server.address} --topic t")
         yield east, west, server
-        server.shutdown()
 
 
 def test_an_empty_list_of_acls_from_kafka_revokes_nothing(altered):

@@ -3,9 +3,7 @@
 import contextlib
 import json
 import shutil
-import socketserver
 import struct
-import threading
 import time
 
 import pytest
@@ -13,7 +11,8 @@ from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import NewPartitions
 
 from harness import AUTHORIZER, BROKER_SECONDS, PLAIN_ADMIN, ROOT
-from mirror_sites import KAFKA_2_1, QUICK, OldBroker, Site, mirrored
+from mirror_sites import QUICK, Site, mirrored
+from relays import KAFKA_2_1, OldBroker
 from scripts.frames import request
 from scripts.group_offsets import commit_offsets
 from scripts.ports import free_port
@@ -339,25 +338,24 @@ def test_tls_sasl_acls_and_the_throttle(system):
 
 
 def test_a_source_with_the_request_versions_and_quotas_of_kafka_2_1(system):
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), OldBroker) as old:
-        old.daemon_threads, old.port, old.seen = True, free_port(), set()
-        old.is_over_quota, old.fetch_errors = False, []
-        threading.Thread(target=old.serve_forever, daemon=True).start()
-        east, west = Site(system, None, ("PLAINTEXT", old.port, old.server_address[1])), Site(system)
+    with OldBroker() as old:
+        east, west = Site(system, None, old.listener), Site(system)
         east.create()
         east.transaction("abc").commit_transaction()
         east.commit(1)
-        west.dmq(f"mirror create m --source 127.0.0.1:{old.server_address[1]} --topic t")
+        west.dmq(f"mirror create m --source {old.address} --topic t")
         eventually(lambda: west.field("endOffset") == [4])
         # A session that the source has evicted is no reason to compare the logs again.
-        old.fetch_errors.append(KafkaError.FETCH_SESSION_ID_NOT_FOUND)
-        eventually(lambda: not old.fetch_errors)
+        for error in KafkaError.FETCH_SESSION_ID_NOT_FOUND, KafkaError.INVALID_FETCH_SESSION_EPOCH:
+            old.fetch_errors.append(error)
+            eventually(lambda: not old.fetch_errors)
+            end = east.write("d")[0] + 1
+            eventually(lambda end=end: west.field("endOffset") == [end])
         old.is_over_quota = True
         eventually(lambda: "a quota of the source" in str(west.status()["problems"]))
         assert west.status()["lagMs"] >= 3000
         old.is_over_quota = False
         west.dmq("mirror promote m")
-        old.shutdown()
-    assert west.text(group="g") == "bc"
-    assert "FETCH_SESSION_ID_NOT_FOUND" not in str(system.logs())
+    assert west.text(group="g") == "bcdd"
+    assert "FETCH_SESSION" not in str(system.logs())
     assert old.seen == {(key, KAFKA_2_1[key]) for key in (1, 2, 3, 9, 16, 29, 32)}

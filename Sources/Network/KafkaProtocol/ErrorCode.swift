@@ -16,6 +16,12 @@ extension ErrorCode: CustomStringConvertible {
     /// Whether the same request may succeed later, perhaps after fresh metadata.
     public var isRetriable: Bool { ErrorCodeTable.entry(self)?.isRetriable ?? false }
 
+    /// Whether a fetch has failed only because of its session, so that a full request would succeed.
+    public var needsNewFetchSession: Bool {
+        self == .fetchSessionIDNotFound || self == .invalidFetchSessionEpoch
+            || self == .fetchSessionTopicIDError
+    }
+
     /// All codes that have a name.
     public static var known: [ErrorCode] { ErrorCodeTable.entries.map(\.code) }
 

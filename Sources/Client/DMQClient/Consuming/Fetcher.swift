@@ -260,10 +260,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         let body = answer.body
         guard body.errorCode == .none else {
             sources[node]?.session.reset()
-            let isForgotten = [
-                .fetchSessionIDNotFound, .invalidFetchSessionEpoch, .fetchSessionTopicIDError,
-            ].contains(body.errorCode)
-            if isForgotten { return false }
+            if body.errorCode.needsNewFetchSession { return false }
             let error = refusal(answer.node, "the partitions of a broker", body.errorCode)
             for partition in entries.keys {
                 noteOutage(partition, error, since: core.lane.now)

@@ -96,7 +96,7 @@ final class SourceFetcher {
     private func takeResponse(_ answer: Answer<FetchResponse>) {
         // A new fetcher would compare the last batches again. Under a low throttle that takes so long that
         // the source evicts the next session too.
-        if answer.body.errorCode == .fetchSessionIDNotFound, session.restart() { return resume() }
+        if answer.body.errorCode.needsNewFetchSession, session.restart() { return resume() }
         guard answer.body.errorCode == .none else {
             return owner.dissolve(self, because: "the source answers \(answer.body.errorCode.name)")
         }
