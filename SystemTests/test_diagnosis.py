@@ -8,6 +8,8 @@ import pytest
 
 from clusters import Cluster, http
 from damaged_logs import flip
+from mirror_sites import Site
+from relays import LIST_GROUPS, SCRUB, Relay
 from scripts.ports import free_port, reserve
 from scripts.waiting import wait_for
 
@@ -106,6 +108,7 @@ def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
 
 
 def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(system):
+    # The paused node must still count as online while the command runs.
     cluster = Cluster(system, {"broker.session.timeout.ms": 60_000})
     cluster.dmq("queue", "create", "events", "-p", 6)
     cluster.fill(60)
@@ -123,6 +126,18 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
         cluster.running[node].send_signal(signal.SIGCONT)
     assert "ListGroups" not in report.output
     assert "cannot repair damaged records" in report.output
+
+
+@pytest.mark.parametrize(
+    ("key", "subject"), [(LIST_GROUPS, "the queues of 1 broker"), (SCRUB, "reports of damaged files")]
+)
+def test_health_names_what_it_could_not_check_in_time(system, key, subject):
+    with Relay() as relay:
+        Site(system, None, relay.listener)
+        command = [system.dmq, "cluster", "health", "-b", relay.address]
+        assert "the time ran out" not in system.run(*command).output
+        relay.ignored.add(key)
+        assert f"note: the time ran out before {subject}" in system.run(*command, "--timeout", "9s").output
 
 
 def voter_states(cluster):

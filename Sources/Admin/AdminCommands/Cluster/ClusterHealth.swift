@@ -41,8 +41,8 @@ struct ClusterHealth {
         var balance: BalanceStatus?
         var mirrors: [ManageMirrorResponse.Status] = []
         var integrity: [NodeIntegrity] = []
-        /// Whether no broker has described damage in time.
-        var lacksIntegrity = false
+        /// What could not be examined in time.
+        var unchecked: [String] = []
     }
 
     /// A partition whose replicas move between brokers. That is no problem.
@@ -89,9 +89,7 @@ struct ClusterHealth {
         let diagnosis = Diagnosis(report.facts)
         problems = diagnosis.problems
         notes = diagnosis.notes
-        if report.lacksIntegrity {
-            notes.append("no broker has told in time whether files are damaged; try a longer --timeout")
-        }
+        notes += report.unchecked.map { "the time ran out before \($0) were checked; try a longer --timeout" }
         advice = diagnosis.advice.map { Advice(text: $0.text, command: $0.remedy) }
         advice += FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
             Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
@@ -237,9 +235,11 @@ extension ClusterHealth.Report {
         do {
             integrity = try await scrubbers.ask(.describe).reports
         } catch {
-            lacksIntegrity = (error as? ClientError)?.recovery == .retry
+            if (error as? ClientError)?.recovery == .retry { unchecked.append("reports of damaged files") }
         }
         let answering = online.filter { !silent.contains($0) }
-        queueProblems = await source.within(milliseconds: step).queueProblems(at: answering)
+        let queues = await source.within(milliseconds: step).queueProblems(at: answering)
+        queueProblems = queues.found
+        if !queues.late.isEmpty { unchecked.append("the queues of \(counted(queues.late.count, "broker"))") }
     }
 }
