@@ -42,7 +42,8 @@ def redrive(way, site):
 
 def test_one_command_makes_a_queue_that_pauses_and_keeps_failing_jobs(system):
     site = Site(system)
-    assert "share.record.lock.duration.ms" in site.dmq("queue create jobs --lock 2h", 1)
+    refusal = site.dmq("queue create jobs --lock 2h", 1)
+    assert "--lock is refused" in refusal and "share.record.lock.duration.ms" in refusal
     site.dmq("queue create jobs --dry-run")
     assert "jobs" not in site.dmq("topic list")
     site.dmq("queue create jobs -p 2 --backoff 10m")

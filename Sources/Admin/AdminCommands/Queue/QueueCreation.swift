@@ -99,6 +99,23 @@ struct QueueCreation {
         ]
     }
 
+    /// The brokers' limits apply, and their refusal names a setting, which the user has not typed.
+    private func checkGroupSettings() async throws {
+        let options: [(name: String, setting: GroupSetting)] = [
+            ("lock", .lockDuration), ("attempts", .deliveryLimit), ("backoff", .backoff),
+            ("batch", .fetchLimit),
+            ("delay", .deliveryDelay), ("dead-letters", .deadLetterTopic),
+        ]
+        do throws(ClientError) {
+            try await admin.alterSettings(of: .group(name), groupSettings, onlyValidates: true)
+        } catch {
+            guard let reason = error.refusalReason,
+                let option = options.first(where: { reason.contains($0.setting.name) })
+            else { throw error }
+            throw CommandFailure("--\(option.name) is refused: \(reason)")
+        }
+    }
+
     private func checkRetention() async throws {
         let longest = try await admin.describeSettings(
             of: .group(name), names: [GroupSetting.maximumBackoff.name]
@@ -142,7 +159,7 @@ struct QueueCreation {
         }
         // A cluster without share groups refuses this, before anything is made.
         _ = try await admin.shareGroupOffsets(of: name)
-        try await admin.alterSettings(of: .group(name), groupSettings, onlyValidates: true)
+        try await checkGroupSettings()
         try await checkRetention()
         let existing = try await createTopics(onlyValidates: true)
         if existing.contains(letterTopic), let problem = await LetterTopic.problem(of: letterTopic, admin) {
