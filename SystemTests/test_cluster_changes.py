@@ -12,6 +12,7 @@ import pytest
 from clusters import WITHOUT_BALANCER, Cluster
 from mirror_sites import Site
 from queue_jobs import Jobs
+from relays import METADATA, Relay
 from rest_client import Rest
 from scripts.frames import request
 from scripts.ports import free_port
@@ -186,3 +187,58 @@ def test_a_drain_is_planned_while_replicas_move(system):
             while cluster.partitions("events")[0]["replicas"] != [1, 2, node] and not plans.done():
                 pass
         assert not [plan for plan in plans.result() if "no other broker" in plan]
+
+
+class LaggingBroker(Relay):
+    """While it lags, it repeats its first response to each Metadata request."""
+
+    def __init__(self):
+        super().__init__()
+        self.lags, self.responses = False, {}
+
+    def respond(self, request, pass_on):
+        if not self.lags or int.from_bytes(request[:2]) != METADATA:
+            return pass_on(request)
+        return request[4:8] + self.responses.setdefault(request[8:], pass_on(request)[4:])
+
+
+@pytest.mark.seconds(10)
+def test_a_drain_is_planned_through_a_broker_that_still_shows_a_completed_move(system):
+    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster.dmq("topic", "create", "events", "-p", 1)
+    with LaggingBroker() as relay:
+        cluster.addresses[4] = f"127.0.0.1:{relay.broker_port}"
+        cluster.launch(4, {"advertised.listeners": f"PLAINTEXT://{relay.address}"})
+        eventually(lambda: cluster.is_ready(4))
+        cluster.fill(5000)
+        cluster.throttle(1000)
+        move(cluster, [1, 2, 4])
+        cluster.catch_up()
+        relay.lags = True
+        command = [system.dmq, "broker", "drain", 1, "--dry-run", "-b", relay.address]
+        # Each run picks one of the four brokers.
+        for _ in range(15):
+            system.run(*command)
+        assert len(cluster.partitions("events")[0]["replicas"]) == 4
+        cluster.throttle(None)
+        eventually(lambda: cluster.partitions("events")[0]["replicas"] == [1, 2, 4])
+        for _ in range(15):
+            plan = system.run(*command)
+            assert plan.status == 0 and "no other broker" not in plan.output, plan.output
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_partition_that_is_moving_gets_its_new_number_of_replicas(system, count):
+    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster.dmq("topic", "create", "events", "-p", 1, "--replicas", 2, "-c", "min.insync.replicas=1")
+    cluster.fill(5000)
+    cluster.throttle(1000)
+    leader = cluster.partitions("events")[0]["leader"]
+    move(cluster, [node for node in cluster.nodes if node != leader])
+    cluster.catch_up()
+    cluster.dmq("topic", "alter", "events", "--replicas", count)
+    cluster.throttle(None)
+    eventually(lambda: "moving" not in cluster.health())
+    cluster.catch_up()
+    assert len(cluster.partitions("events")[0]["replicas"]) == count
+    assert len(cluster.dmq("consume", "events", "-e").splitlines()) == 5000

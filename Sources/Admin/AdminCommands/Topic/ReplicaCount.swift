@@ -12,13 +12,21 @@ struct ReplicaCount {
     /// - Parameters:
     ///   - names: the topics to change.
     ///   - topics: all topics of the cluster.
+    ///   - settled: the replicas after the moves in progress, during which a partition has more.
     ///   - racks: the racks of brokers that accept replicas; empty for a broker without one.
-    init(_ count: Int, of names: NameSet, _ topics: [TopicDescription], racks: [Int32: String]) {
+    init(
+        _ count: Int, of names: NameSet, _ topics: [TopicDescription],
+        settled: [TopicPartition: [Int32]] = [:],
+        racks: [Int32: String]
+    ) {
         var choice = ReplicaChoice(racks, replicas: topics.flatMap(\.partitions).flatMap(\.replicas))
         for topic in topics.sorted(by: { $0.name < $1.name }) where names.contains(topic.name) {
-            for partition in topic.partitions where partition.replicas.count != count {
-                targets[TopicPartition(topic: topic.name, partition: partition.partition)] = choice.resize(
-                    partition.replicas, to: count, leader: partition.leader, inSync: partition.inSyncReplicas)
+            for partition in topic.partitions {
+                let place = TopicPartition(topic: topic.name, partition: partition.partition)
+                let replicas = settled[place] ?? partition.replicas
+                if replicas.count == count { continue }
+                targets[place] = choice.resize(
+                    replicas, to: count, leader: partition.leader, inSync: partition.inSyncReplicas)
             }
         }
     }
@@ -36,9 +44,12 @@ struct ReplicaCount {
             do throws(ClientError) { _ = try topics[name]?.get() } catch { failures[name] = error }
             if topics[name] == nil { failures[name] = CommandFailure("there is no topic \(name)") }
         }
-        let plan = ReplicaCount(
-            count, of: NameSet(names), topics.values.compactMap { try? $0.get() },
-            racks: open)
+        let found = topics.values.compactMap { try? $0.get() }
+        let named = NameSet(names)
+        let placement = try await SettledPlacement(
+            of: found.filter { named.contains($0.name) }, admin, needsMoves: !isDryRun)
+        let settled = Dictionary(uniqueKeysWithValues: placement.partitions.map { ($0.place, $0.target) })
+        let plan = ReplicaCount(count, of: named, found, settled: settled, racks: open)
         for (partition, replicas) in plan.targets where replicas.count < count {
             failures[partition.topic] = CommandFailure(
                 "\(partition.topic) cannot have \(count) replicas: \(open.count) brokers accept replicas")

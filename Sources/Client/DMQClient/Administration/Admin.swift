@@ -233,13 +233,27 @@ public struct Admin: Sendable {
     public func describeTopics(
         _ names: [String]? = nil
     ) async throws(ClientError) -> [String: Result<TopicDescription, ClientError>] {
+        try await describeTopics(names, at: .any)
+    }
+
+    /// As `describeTopics`, at the broker that answers `listReassignments`.
+    @_spi(Commands)
+    public func describeTopicsAtController(
+        _ names: [String]
+    ) async throws(ClientError) -> [String: Result<TopicDescription, ClientError>] {
+        try await describeTopics(names, at: .controller)
+    }
+
+    private func describeTopics(
+        _ names: [String]?, at choice: BrokerChoice
+    ) async throws(ClientError) -> [String: Result<TopicDescription, ClientError>] {
         // Not refused: the leader of a group asks for the topics of all members, and one must not stop it.
         let lookalikes = LookalikeTopics(among: names ?? [])
         let request = MetadataRequest(
             topics: names?.filter { !lookalikes.contains($0) }.map { .init(name: $0) },
             allowAutoTopicCreation: false)
         let versions = 4...MetadataRequest.versions.upperBound
-        return try await ask(request, to: .any, versions: versions) { response, broker in
+        return try await ask(request, to: choice, versions: versions) { response, broker in
             Dictionary(
                 response.topics.compactMap {
                     topic -> (String, Result<TopicDescription, ClientError>)? in
