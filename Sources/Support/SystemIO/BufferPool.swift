@@ -85,17 +85,16 @@ public final class BufferPool: Sendable {
 
     /// One that is counted already.
     private func buffer(_ number: Int, _ classByteCount: Int) -> IOBuffer {
-        let known = state.withLock { state -> MemoryBlock? in
-            guard let block = state.free[number].popLast() else { return nil }
+        let (known, keptBytes) = state.withLock { state -> (MemoryBlock?, Int) in
+            guard let block = state.free[number].popLast() else { return (nil, state.keptBytes) }
             state.keptBytes -= classByteCount
             state.idleCounts[number] = min(state.idleCounts[number], state.free[number].count)
-            return block
+            return (block, state.keptBytes)
         }
         // Beyond what the pool keeps, blocks may be freed after one use, and malloc reuses those.
         let block =
             known
-            ?? MemoryBlock(
-                byteCount: classByteCount, mayMap: usedByteCount + keptByteCount <= keptLimitByteCount)
+            ?? MemoryBlock(byteCount: classByteCount, mayMap: usedByteCount + keptBytes <= keptLimitByteCount)
         return IOBuffer(block, byteCount: classByteCount, from: self)
     }
 

@@ -249,13 +249,13 @@ public final class BrokerNode: @unchecked Sendable {
         }
     }
 
-    // MARK: Stop
-
     /// Returns to the kernel the memory that was not needed since the last call. Not from a lane.
     public func releaseIdleMemory() {
         group.releaseIdleBuffers()
         ProcessHeap.releaseFreePages()
     }
+
+    // MARK: Stop
 
     /// Answers the requests in flight, closes the logs and marks the directories as shut down cleanly. Not
     /// from a lane.

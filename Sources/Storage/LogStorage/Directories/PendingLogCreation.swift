@@ -30,7 +30,7 @@ struct PendingLogCreation {
         let first = LogLayout.path(directory, LogLayout.fileName(.log, .zero))
         if try fileSystem.attributes(of: first)?.byteCount ?? 0 == 0 { return true }
         guard allowsZeros else { return false }
-        let start = IOBuffer.forJob(byteCount: IOBuffer.alignedByteCount)
+        let start = IOBuffer(byteCount: IOBuffer.alignedByteCount)
         _ = try fileSystem.open(first, .read).read(into: start, 0..<start.byteCount, at: 0)
         return [UInt8](copying: start.bytes).allSatisfy { $0 == 0 }
     }
