@@ -310,6 +310,25 @@ struct MetadataDamageTests {
         }
     }
 
+    @Test("a scrub keeps one entry for many batches, and still finds a wrong epoch between them")
+    func extents() throws {
+        let fixture = ControllerFixture()
+        let process = try fixture.start()
+        for number in 0..<50 { _ = try process.run(CreateTopics(topics: [.init(name: "t\(number)")])) }
+        try process.manager.checkpoint()
+        let (folder, end) = (process.log.folder, process.log.log.logEndOffset)
+        let expected = MetadataExpectation(process.log, upTo: end, snapshot: nil)
+        let intact = try MetadataInspection.confirmed(folder, expected)
+        #expect(intact.faults == [])
+        #expect(intact.scan.extents.map(\.offsets) == [Offset.zero..<end])
+
+        var epochs = try #require(try DerivedFiles.leaderEpochs(in: folder))
+        epochs.assign(LeaderEpoch(9), Offset(end.rawValue / 2))
+        try epochs.write(to: folder.path(LogLayout.leaderEpochCheckpoint), folder.fileSystem)
+        let cause = try MetadataInspection.confirmed(folder, expected).cause
+        #expect(cause == "leader-epoch-checkpoint is missing or does not match the log")
+    }
+
     @Test("nothing is deleted behind a damaged snapshot")
     func prefix() throws {
         let (fixture, process) = try loneVoter(snapshots: true)

@@ -11,14 +11,11 @@ struct DerivedFiles {
     init(
         _ names: [String], in folder: MetadataFolder, _ scan: SegmentScan, _ expected: MetadataExpectation
     ) throws(IOError) {
-        for batches in scan.batches.runs(where: { $0.segment == $1.segment }) {
-            let (base, end) = (batches[0].segment, batches[batches.count - 1].offsets.upperBound)
+        for extents in scan.extents.runs(where: { $0.segment == $1.segment }) {
+            let (base, end) = (extents[0].segment, extents[extents.count - 1].offsets.upperBound)
             let isSealed = end < expected.recoveryPoint || expected.wasClosed && end == expected.recoveryPoint
-            for kind in [LogFileKind.offsetIndex, .timeIndex] {
-                let name = LogLayout.fileName(kind, base)
-                let bytes = try folder.bytes(of: name)
-                if let bytes, Self.index(bytes, kind, fits: batches, isSealed: isSealed) { continue }
-                note(name, isDamage: isSealed || expected.isRunning)
+            for index in scan.indexes[base] ?? [] where !index.fitsBatches(upTo: end, isSealed: isSealed) {
+                note(index.name, isDamage: isSealed || expected.isRunning)
             }
         }
         for name in names {
@@ -29,12 +26,9 @@ struct DerivedFiles {
             note(name, isDamage: expected.isRunning)
         }
         let epochs = try Self.leaderEpochs(in: folder)
-        let wrong = scan.batches.first {
-            $0.offsets.lowerBound >= expected.startOffset
-                && epochs?.epoch(for: $0.offsets.lowerBound) != $0.epoch
-        }
+        let wrong = Self.firstOffset(in: scan, from: expected.startOffset, thatContradicts: epochs)
         if wrong != nil || epochs == nil && names.contains(LogLayout.leaderEpochCheckpoint) {
-            let wasWritten = wrong.map { $0.offsets.lowerBound < expected.recoveryPoint } ?? false
+            let wasWritten = wrong.map { $0 < expected.recoveryPoint } ?? false
             note(LogLayout.leaderEpochCheckpoint, isDamage: wasWritten)
         }
         let identity = try folder.bytes(of: LogLayout.partitionMetadata)
@@ -58,33 +52,17 @@ struct DerivedFiles {
         }
     }
 
-    /// Kafka may write one entry for several batches, so an entry's offset may lie in a later batch. An index
-    /// that is not sealed ends in zeros, and may be ahead of the batches that were read.
-    private static func index(
-        _ bytes: [UInt8], _ kind: LogFileKind, fits batches: [SegmentScan.Batch], isSealed: Bool
-    ) -> Bool {
-        let isTime = kind == .timeIndex
-        let size = isTime ? TimeIndex.entryByteCount : OffsetIndex.entryByteCount
-        let last = batches[batches.count - 1]
-        var previous = (key: Int64(-1), offset: Offset.zero)
-        // There are far fewer entries than batches.
-        var unmatched: [Int64: Offset] = [:]
-        for start in stride(from: 0, through: bytes.count - size, by: size) {
-            let key = bytes.bigEndian(at: isTime ? start : start + 4, byteCount: size - 4)
-            let offset = last.segment + bytes.bigEndian(at: isTime ? start + 8 : start, byteCount: 4)
-            if key == 0 && offset == last.segment || offset >= last.offsets.upperBound { break }
-            guard offset >= previous.offset, key > previous.key else { return false }
-            unmatched[key] = offset
-            previous = (key, offset)
-        }
-        if isSealed, unmatched.count * size != bytes.count { return false }
-        for batch in batches {
-            let key = isTime ? batch.timestamp.rawValue : batch.positions.lowerBound
-            if let offset = unmatched.removeValue(forKey: key), offset < batch.offsets.lowerBound {
-                return false
+    private static func firstOffset(
+        in scan: SegmentScan, from start: Offset, thatContradicts epochs: LeaderEpochCache?
+    ) -> Offset? {
+        for extent in scan.extents where extent.offsets.upperBound > start {
+            let first = max(extent.offsets.lowerBound, start)
+            guard let epochs, epochs.epoch(for: first) == extent.epoch else { return first }
+            if epochs.epoch(for: extent.offsets.upperBound - 1) != extent.epoch {
+                return epochs.entries.first { $0.startOffset > first }?.startOffset
             }
         }
-        return unmatched.isEmpty
+        return nil
     }
 }
 
@@ -92,8 +70,6 @@ extension Array {
     /// Splits the array between all neighbours for which `belongTogether` does not hold.
     func runs(where belongTogether: (Element, Element) -> Bool) -> [[Element]] {
         let starts = indices.filter { $0 == 0 || !belongTogether(self[$0 - 1], self[$0]) }
-        // An intact log is one run, which needs no copy.
-        if starts.count == 1 { return [self] }
         return zip(starts, starts.dropFirst() + [count]).map { Array(self[$0..<$1]) }
     }
 }

@@ -23,7 +23,7 @@ struct MetadataInspection {
     let unfinishedRepair: OffsetAndEpoch?
     let scan: SegmentScan
     /// The batches without a gap that continue the newest intact snapshot, and those directly before them.
-    let kept: [SegmentScan.Batch]
+    let kept: [SegmentScan.Extent]
     private(set) var outdated: [String] = []
 
     /// Inspects again if there is damage, so that a read error that passes costs no file.
@@ -67,7 +67,7 @@ struct MetadataInspection {
         }
         scan = try SegmentScan(bases, in: folder, expected)
         kept =
-            scan.batches.runs { $0.offsets.upperBound == $1.offsets.lowerBound }
+            scan.extents.runs { $0.offsets.upperBound == $1.offsets.lowerBound }
             .last { ($0[0].offsets.lowerBound...$0[$0.count - 1].offsets.upperBound).contains(anchor) } ?? []
         self.expected = expected
         try checkOtherFiles()
@@ -118,7 +118,7 @@ struct MetadataInspection {
     var formerEnd: OffsetAndEpoch {
         var end = OffsetAndEpoch.latest(
             [
-                keptEnd, scan.batches.last?.end, damagedSnapshots.first.map { SnapshotID($0) },
+                keptEnd, scan.extents.last?.end, damagedSnapshots.first.map { SnapshotID($0) },
                 unfinishedRepair,
             ])
         let epoch = election.file.map { RaftEpoch($0.leaderEpoch) } ?? RaftEpoch(.max)
@@ -151,7 +151,7 @@ struct MetadataInspection {
     }
 }
 
-extension SegmentScan.Batch {
+extension SegmentScan.Extent {
     fileprivate var end: OffsetAndEpoch {
         OffsetAndEpoch(offset: RaftOffset(offsets.upperBound), epoch: RaftEpoch(epoch))
     }

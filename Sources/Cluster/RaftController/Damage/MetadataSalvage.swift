@@ -24,9 +24,9 @@ struct MetadataSalvage {
         try folder.remove(LogLayout.partitionMetadata)
         try folder.fileSystem.syncDirectory(folder.path)
         var bases: Set<Offset> = []
-        for batches in found.kept.runs(where: { $0.segment == $1.segment }) {
-            if found.scan.damagedSegments.contains(batches[0].segment) { try copy(batches) }
-            bases.insert(batches[0].offsets.lowerBound)
+        for extents in found.kept.runs(where: { $0.segment == $1.segment }) {
+            if found.scan.damagedSegments.contains(extents[0].segment) { try copy(extents) }
+            bases.insert(extents[0].offsets.lowerBound)
         }
         for name in found.names {
             guard let file = LogLayout.parse(fileName: name), file.kind == .log, file.suffix == nil else {
@@ -44,7 +44,7 @@ struct MetadataSalvage {
         for name in found.outdated {
             if name == LogLayout.leaderEpochCheckpoint {
                 do {
-                    try writeLeaderEpochs(of: found.scan.batches)
+                    try writeLeaderEpochs(of: found.scan.extents)
                 } catch {
                     // A node must start on a full disk. Recovery reads the newest epochs from the batches.
                     guard case .io(let cause) = error, cause.meansNoRoom else { throw error }
@@ -70,13 +70,13 @@ struct MetadataSalvage {
     }
 
     /// Makes a segment of the intact batches in a damaged one.
-    private func copy(_ batches: [SegmentScan.Batch]) throws(IOError) {
+    private func copy(_ extents: [SegmentScan.Extent]) throws(IOError) {
         let fileSystem = folder.fileSystem
-        let name = LogLayout.fileName(.log, batches[0].offsets.lowerBound)
-        let source = try fileSystem.open(folder.path(LogLayout.fileName(.log, batches[0].segment)), .read)
+        let name = LogLayout.fileName(.log, extents[0].offsets.lowerBound)
+        let source = try fileSystem.open(folder.path(LogLayout.fileName(.log, extents[0].segment)), .read)
         try folder.remove(name + LogLayout.temporarySuffix)
         let target = try fileSystem.open(folder.path(name + LogLayout.temporarySuffix), .createNew)
-        let (start, end) = (batches[0].positions.lowerBound, batches[batches.count - 1].positions.upperBound)
+        let (start, end) = (extents[0].positions.lowerBound, extents[extents.count - 1].positions.upperBound)
         for position in stride(from: start, to: end, by: Self.copyByteCount) {
             let buffer = IOBuffer(byteCount: min(Self.copyByteCount, Int(end - position)))
             let count = try source.read(into: buffer, 0..<buffer.byteCount, at: position)
@@ -98,9 +98,9 @@ struct MetadataSalvage {
         }
     }
 
-    private func writeLeaderEpochs(of batches: [SegmentScan.Batch]) throws(StateFileError) {
+    private func writeLeaderEpochs(of extents: [SegmentScan.Extent]) throws(StateFileError) {
         var epochs = LeaderEpochCache()
-        for batch in batches { _ = epochs.assign(batch.epoch, batch.offsets.lowerBound) }
+        for extent in extents { _ = epochs.assign(extent.epoch, extent.offsets.lowerBound) }
         try epochs.write(to: folder.path(LogLayout.leaderEpochCheckpoint), folder.fileSystem)
     }
 }

@@ -3,23 +3,25 @@ internal import LogStorage
 internal import RecordFormat
 internal import SystemIO
 
-/// Reads the segment files of the metadata log without their indexes, and finds the intact batches.
+/// Finds the intact batches in the segment files of the metadata log, without trusting their indexes.
 ///
 /// A checksum covers neither the base offset nor the epoch of a batch. But this log has no gaps, and only a
 /// LeaderChange record begins an epoch.
 struct SegmentScan {
-    /// An intact batch.
-    struct Batch {
+    /// Adjacent intact batches of one epoch. A list of single batches would grow with the log.
+    struct Extent {
         /// The base offset of its segment.
         let segment: Offset
-        let positions: Range<Int64>
-        let offsets: Range<Offset>
         let epoch: LeaderEpoch
-        let timestamp: Timestamp
+        var positions: Range<Int64>
+        var offsets: Range<Offset>
+        var isOneBatch = true
     }
 
     /// In the order of the files. Damage leaves gaps between their offsets.
-    private(set) var batches: [Batch] = []
+    private(set) var extents: [Extent] = []
+    /// By the base offset of their segment.
+    private(set) var indexes: [Offset: [IndexCheck]] = [:]
     private(set) var faults: [String] = []
     private(set) var damagedSegments: Set<Offset> = []
     /// The offset at which the scan has ended.
@@ -49,6 +51,9 @@ struct SegmentScan {
                 faults.append("a segment ends at offset \(next), but the next begins at \(base)")
             }
             next = base
+            for kind in [LogFileKind.offsetIndex, .timeIndex] {
+                indexes[base, default: []].append(try IndexCheck(kind, of: base, in: folder))
+            }
             do throws(IOError) {
                 let file = try folder.fileSystem.open(folder.path(LogLayout.fileName(.log, base)), .read)
                 guard try scan(file, base, until: bases.dropFirst(index + 1).first) else { break }
@@ -118,23 +123,36 @@ struct SegmentScan {
         }
         let epoch = header.partitionLeaderEpoch
         let beginsEpoch = header.attributes.isControl && readControlRecords(buffer, header)
-        if let last = batches.last, last.offsets.upperBound == next,
+        if let last = extents.last, last.offsets.upperBound == next,
             beginsEpoch ? epoch < last.epoch : epoch != last.epoch
         {
             // Either header may be the damaged one, unless a third batch confirms the earlier.
-            if batches.dropLast().last?.epoch != last.epoch {
+            if last.isOneBatch, extents.dropLast().last?.epoch != last.epoch {
                 note("the epoch at offset \(last.offsets.lowerBound) is doubtful", in: last.segment)
-                batches.removeLast()
+                extents.removeLast()
             }
             return "the batch has the epoch \(epoch) after \(last.epoch)"
         }
-        batches.append(
-            Batch(
-                segment: segment, positions: position..<reader.position, offsets: next..<header.nextOffset,
-                epoch: epoch, timestamp: header.maxTimestamp))
+        add(
+            Extent(
+                segment: segment, epoch: epoch, positions: position..<reader.position,
+                offsets: next..<header.nextOffset))
+        for index in indexes[segment, default: []].indices {
+            indexes[segment]?[index].see(header, at: position)
+        }
         next = header.nextOffset
         endsInDamage = false
         return nil
+    }
+
+    private mutating func add(_ batch: Extent) {
+        guard var last = extents.last, last.segment == batch.segment, last.epoch == batch.epoch,
+            last.positions.upperBound == batch.positions.lowerBound
+        else { return extents.append(batch) }
+        last.positions = last.positions.lowerBound..<batch.positions.upperBound
+        last.offsets = last.offsets.lowerBound..<batch.offsets.upperBound
+        last.isOneBatch = false
+        extents[extents.count - 1] = last
     }
 
     /// Takes the voters from a control batch, and returns whether it has a LeaderChange record.
@@ -155,11 +173,11 @@ struct SegmentScan {
 
     /// The only batch of an epoch has no neighbour that confirms it, so it must agree with the known epochs.
     private mutating func dropDoubtfulEpochs() {
-        for index in batches.indices.reversed() {
-            let (batch, isLast) = (batches[index], index == batches.count - 1)
-            guard isLast || batches[index + 1].epoch != batch.epoch else { continue }
+        for index in extents.indices.reversed() where extents[index].isOneBatch {
+            let (batch, isLast) = (extents[index], index == extents.count - 1)
+            guard isLast || extents[index + 1].epoch != batch.epoch else { continue }
             let start = batch.offsets.lowerBound
-            let isAlone = index == 0 || batches[index - 1].epoch != batch.epoch
+            let isAlone = index == 0 || extents[index - 1].epoch != batch.epoch
             let known = expected.epochs.last { $0.startOffset == start }?.epoch ?? batch.epoch
             guard isAlone, known != batch.epoch || batch.epoch > expected.highestEpoch ?? batch.epoch else {
                 continue
@@ -167,7 +185,7 @@ struct SegmentScan {
             let endedInDamage = endsInDamage
             note("the epoch at offset \(start) is wrong", in: batch.segment)
             endsInDamage = endedInDamage || isLast
-            batches.remove(at: index)
+            extents.remove(at: index)
         }
     }
 
