@@ -8,7 +8,8 @@ import Testing
 
 @Suite("Journals under crashes and faults")
 struct JournalCrashTests {
-    private static let seeds = Seeds.range(debug: 30, release: 150, cost: 10)
+    /// Fewer seeds do not reach all cases of `mustBeCovered`.
+    private static let seeds = Seeds.range(debug: 150, release: 150, cost: 10)
     /// The seeds that are repeated with a fault at each write.
     private static let workloads = Array(Seeds.range(debug: 1, release: 1, cost: 1000))
     private static let workloadSteps = 120
