@@ -68,16 +68,24 @@ struct QueueCreation {
         command.durationIfGiven(option)?.wholeMilliseconds ?? 0
     }
 
-    private var groupSettings: [(name: String, change: ConfigChange)] {
-        let values: [(GroupSetting, any CustomStringConvertible)] = [
-            (.offsetReset, "earliest"), (.isolationLevel, "read_committed"),
-            (.lockDuration, milliseconds("lock")),
-            (.deliveryLimit, command.integer("attempts")), (.backoff, milliseconds("backoff")),
-            (.fetchLimit, command.integer("batch")), (.deliveryDelay, milliseconds("delay")),
-            (.deliverAt, true),
-            (.keyOrder, command.flag("ordered")), (.deadLetterTopic, letterTopic), (.deadLetterCopy, true),
+    private var groupValues: [(setting: GroupSetting, value: any CustomStringConvertible, option: String?)] {
+        [
+            (.offsetReset, "earliest", nil),
+            (.isolationLevel, "read_committed", nil),
+            (.lockDuration, milliseconds("lock"), "lock"),
+            (.deliveryLimit, command.integer("attempts"), "attempts"),
+            (.backoff, milliseconds("backoff"), "backoff"),
+            (.fetchLimit, command.integer("batch"), "batch"),
+            (.deliveryDelay, milliseconds("delay"), "delay"),
+            (.deliverAt, true, nil),
+            (.keyOrder, command.flag("ordered"), "ordered"),
+            (.deadLetterTopic, letterTopic, "dead-letters"),
+            (.deadLetterCopy, true, nil),
         ]
-        return values.map { ($0.name, .set($1.description)) }
+    }
+
+    private var groupSettings: [(name: String, change: ConfigChange)] {
+        groupValues.map { ($0.setting.name, .set($0.value.description)) }
     }
 
     private var newTopics: [NewTopic] {
@@ -101,18 +109,13 @@ struct QueueCreation {
 
     /// The brokers' limits apply, and their refusal names a setting, which the user has not typed.
     private func checkGroupSettings() async throws {
-        let options: [(name: String, setting: GroupSetting)] = [
-            ("lock", .lockDuration), ("attempts", .deliveryLimit), ("backoff", .backoff),
-            ("batch", .fetchLimit),
-            ("delay", .deliveryDelay), ("dead-letters", .deadLetterTopic),
-        ]
         do throws(ClientError) {
             try await admin.alterSettings(of: .group(name), groupSettings, onlyValidates: true)
         } catch {
             guard let reason = error.refusalReason,
-                let option = options.first(where: { reason.contains($0.setting.name) })
+                let option = groupValues.first(where: { reason.contains($0.setting.name) })?.option
             else { throw error }
-            throw CommandFailure("--\(option.name) is refused: \(reason)")
+            throw CommandFailure("--\(option) is refused: \(reason)")
         }
     }
 
