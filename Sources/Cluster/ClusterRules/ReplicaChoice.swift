@@ -31,7 +31,7 @@ public struct ReplicaChoice {
     }
 
     /// The replicas of a partition with another replication factor; fewer if there are not enough brokers.
-    /// The leader always stays, and replicas that are not in sync are removed first.
+    /// A leader among them stays, and replicas that are not in sync are removed first.
     public mutating func resize(
         _ replicas: [Int32], to count: Int, leader: Int32?, inSync: [Int32]
     ) -> [Int32] {

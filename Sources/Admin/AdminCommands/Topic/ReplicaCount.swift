@@ -1,7 +1,7 @@
 import Base
 internal import ClusterRules
 internal import ClusterTools
-import DMQClient
+@_spi(Commands) import DMQClient
 import RecordFormat
 
 /// `dmq topic alter --replicas`: gives the partitions of topics another number of replicas.
@@ -38,7 +38,8 @@ struct ReplicaCount {
     ) async throws -> [String: any Error] {
         let brokers = try await admin.describeCluster().brokers
         let open = Cordon.openRacks(brokers, cordoned: await Cordon.brokers(among: brokers, admin))
-        let topics = try await admin.describeTopics()
+        // Another broker may have an old in-sync set, by which the wrong replica would be removed.
+        let topics = try await admin.describeTopicsAtController()
         var failures: [String: any Error] = [:]
         for name in names {
             do throws(ClientError) { _ = try topics[name]?.get() } catch { failures[name] = error }

@@ -239,7 +239,7 @@ public struct Admin: Sendable {
     /// As `describeTopics`, at the broker that answers `listReassignments`.
     @_spi(Commands)
     public func describeTopicsAtController(
-        _ names: [String]
+        _ names: [String]? = nil
     ) async throws(ClientError) -> [String: Result<TopicDescription, ClientError>] {
         try await describeTopics(names, at: .controller)
     }
