@@ -85,6 +85,30 @@ struct EndedLeadershipTests {
         #expect(broker.answers.map(\.baseOffset.rawValue) == [0, 1, 3])
     }
 
+    @Test("no batch overtakes one that the new leader has refused to the end")
+    func brokenRoute() throws {
+        let broker = try ChangingLeader()
+        broker.elect(2, epoch: 0, inSync: [1, 2])
+        broker.forward(TestBatches.batch())
+        for _ in 0..<100 where broker.answers.isEmpty { broker.passTime() }
+        broker.elect(1, epoch: 1, inSync: [1])
+        broker.forward(TestBatches.batch())
+        broker.passTime()
+        #expect(broker.answers.map(\.error) == [.notLeaderOrFollower, .notLeaderOrFollower])
+        #expect(try broker.logEndOffset() == 0)
+    }
+
+    @Test("producers do not wait for a new leader that cannot be reached")
+    func unreachableLeader() throws {
+        let broker = try ChangingLeader()
+        broker.fixture.core.lane.connect = { _, _ throws(IOError) in
+            throw IOError(.connect, "leader", .connectionRefused)
+        }
+        for count in [1, 2] { broker.forward(TestBatches.batch(count: count)) }
+        broker.passTime()
+        #expect(broker.answers.map(\.isBeforeAppend) == [true, true])
+    }
+
     @Test(
         "forwarded records that are refused after the append are repeated only with a producer ID",
         arguments: [false, true])

@@ -277,6 +277,7 @@ public final class BrokerNode: @unchecked Sendable {
         workers.finish()
         let serviceThreads = lanes.first.services.compactMap { $0.threads }
         for threads in serviceThreads { threads.finishBeforeLanes() }
+        lanes.startAndWait { lane, done in lane.handover.end(done) }
         controller.writePortableSnapshot()
         group.stop(drainMilliseconds: configuration.drainMilliseconds)
         joiner.finish()

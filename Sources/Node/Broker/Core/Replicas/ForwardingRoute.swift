@@ -37,11 +37,15 @@ struct ForwardedRecords {
 /// Forwards records of one partition to its new leader, in order. Called on one lane.
 ///
 /// The leader may not have heard of its election yet. So the first batch goes alone, again and again, until
-/// it is not refused with NOT_LEADER_OR_FOLLOWER; the others follow then.
+/// it is not refused with NOT_LEADER_OR_FOLLOWER; the others follow then. Once a batch may not have
+/// arrived, later ones are refused. They would overtake it, and a gap in the sequence numbers makes
+/// librdkafka send its open batches under a new epoch, in which the leader cannot recognize them.
 final class ForwardingRoute {
+    private enum State { case probing, open, broken }
+
     let leader: PeerBroker
     private let core: LaneCore
-    private var isOpen = false
+    private var state = State.probing
     /// Behind the first, until the route is open.
     private var waiting: [(ForwardedRecords, (ProduceAnswer) -> Void)] = []
     private var attemptsLeft = 200
@@ -54,7 +58,7 @@ final class ForwardingRoute {
     }
 
     func send(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) {
-        if isOpen { return transmit(records, done) }
+        if state != .probing { return transmit(records, done) }
         waiting.append((records, done))
         if waiting.count == 1 { sendFirst() }
     }
@@ -66,11 +70,11 @@ final class ForwardingRoute {
             let batch = waiting[0].0.records
             let header = try? RecordBatchHeader(parsing: batch.bytes)
             let mayRepeat = answer.isBeforeAppend || header?.hasProducerID == true
-            if answer.error == .notLeaderOrFollower && mayRepeat && attemptsLeft > 0 {
+            if answer.error == .notLeaderOrFollower && mayRepeat && attemptsLeft > 0 && state == .probing {
                 core.lane.schedule(afterMilliseconds: Self.pauseMilliseconds) { [self] in sendFirst() }
                 return
             }
-            isOpen = true
+            if state == .probing { state = answer.error == .notLeaderOrFollower ? .broken : .open }
             let all = waiting
             waiting = []
             for (records, done) in all.dropFirst() { transmit(records, done) }
@@ -79,11 +83,13 @@ final class ForwardingRoute {
     }
 
     private func transmit(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) {
+        if state == .broken { return done(ProduceAnswer(unsent: "earlier records could not be forwarded")) }
         let version = min(records.version, ForwardedRecords.newestVersion)
         core.peers.forward(
             records.request, version: version, [records.records], to: leader,
             milliseconds: records.milliseconds
-        ) { result in
+        ) { [self] result in
+            if case .failure = result { state = .broken }
             switch result {
             case .success(let answer):
                 guard let response = answer.body.responses.first?.partitionResponses.first else {
@@ -91,9 +97,7 @@ final class ForwardingRoute {
                 }
                 done(ProduceAnswer(forwarded: response))
             case .failure(.unreachable(let attempts)):
-                var answer = ProduceAnswer(.notLeaderOrFollower, attempts.joined(separator: "; "))
-                answer.isBeforeAppend = true
-                done(answer)
+                done(ProduceAnswer(unsent: attempts.joined(separator: "; ")))
             case .failure(let error):
                 // Whether the records were written is not known.
                 done(ProduceAnswer(.requestTimedOut, "\(error)"))
@@ -103,6 +107,11 @@ final class ForwardingRoute {
 }
 
 extension ProduceAnswer {
+    fileprivate init(unsent reason: String) {
+        self.init(.notLeaderOrFollower, reason)
+        isBeforeAppend = true
+    }
+
     /// The answer of a partition's new leader.
     fileprivate init(forwarded response: ProduceResponse.PartitionProduceResponse) {
         self.init(

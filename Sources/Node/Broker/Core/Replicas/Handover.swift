@@ -41,6 +41,7 @@ final class Handover {
     /// Without records for so long, producers are taken to have gone to the new leaders.
     private static let quietMilliseconds: Int64 = 20
     private static let longestQuietMilliseconds: Int64 = 1_000
+    private static let lastAnswerMilliseconds: Int64 = 5_000
 
     init(_ core: LaneCore) { self.core = core }
 
@@ -54,13 +55,9 @@ final class Handover {
     func begin(_ done: @escaping () -> Void) {
         state = .holding
         core.lane.schedule(afterMilliseconds: Self.holdMilliseconds) { [weak self] in self?.endHolding() }
-        awaitCalm(until: core.lane.moment(afterMilliseconds: Self.calmMilliseconds), done)
-    }
-
-    private func awaitCalm(until end: UInt64, _ done: @escaping () -> Void) {
-        let isCalm = core.replicas.leaders.allSatisfy { !$0.hasWaitingAppends || !isHeld($0.partition) }
-        if isCalm || core.lane.now >= end { return done() }
-        core.lane.schedule(afterMilliseconds: 1) { [self] in awaitCalm(until: end, done) }
+        wait(atMost: Self.calmMilliseconds, then: done) { [self] in
+            core.replicas.leaders.allSatisfy { !$0.hasWaitingAppends || !isHeld($0.partition) }
+        }
     }
 
     private func endHolding() {
@@ -70,18 +67,33 @@ final class Handover {
 
     /// Calls `done` once producers have stopped sending records for partitions that other brokers lead now.
     func awaitQuiet(_ done: @escaping () -> Void) {
-        awaitQuiet(until: core.lane.moment(afterMilliseconds: Self.longestQuietMilliseconds), done)
-    }
-
-    private func awaitQuiet(until end: UInt64, _ done: @escaping () -> Void) {
-        let now = core.lane.now
-        let isQuiet = held.isEmpty && forwardedCount == 0 && now >= quietTime
-        if isQuiet || now >= end {
+        let finish: () -> Void = { [self] in
             // Kafka's leaders take so long for their first records that the node would end meanwhile.
             mayForward = core.quorum.kafkaNode == nil
-            return done()
+            done()
         }
-        core.lane.schedule(afterMilliseconds: 1) { [self] in awaitQuiet(until: end, done) }
+        wait(atMost: Self.longestQuietMilliseconds, then: finish) { [self] in
+            held.isEmpty && forwardedCount == 0 && core.lane.now >= quietTime
+        }
+    }
+
+    /// Forwards no more records, and calls `done` once the forwarded ones are answered. If the connections
+    /// closed before, producers could not know whether those are written, and might write them twice.
+    func end(_ done: @escaping () -> Void) {
+        mayForward = false
+        wait(atMost: Self.lastAnswerMilliseconds, then: done) { [self] in forwardedCount == 0 }
+    }
+
+    private func wait(
+        atMost milliseconds: Int64, then done: @escaping () -> Void, until isOver: @escaping () -> Bool
+    ) {
+        let lane = core.lane
+        let end = lane.moment(afterMilliseconds: milliseconds)
+        func check() {
+            if isOver() || lane.now >= end { return done() }
+            lane.schedule(afterMilliseconds: 1) { check() }
+        }
+        check()
     }
 
     // MARK: Held records

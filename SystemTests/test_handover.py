@@ -1,0 +1,59 @@
+"""Producers while a broker stops and forwards their records to the next leader."""
+
+import contextlib
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from kafka.record import MemoryRecordsBuilder
+
+from clusters import Cluster
+from scripts.waiting import PATIENCE_SECONDS, wait_for
+
+NOT_LEADER_OR_FOLLOWER = 6
+# One topic with one partition, as requests and responses of version 10 name them.
+PARTITION = b"\x02\x07events\x02" + bytes(4)
+
+
+def produce_request():
+    builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=100)
+    builder.append(None, None, b"x")
+    builder.close()
+    batch = bytes(builder.buffer())
+    frame = struct.pack(">hhihxxhi", 0, 10, 1, 0, -1, 30_000) + PARTITION
+    frame += bytes([len(batch) + 1]) + batch + bytes(3)
+    return struct.pack(">i", len(frame)) + frame
+
+
+def produce_until_refused(address, codes):
+    """Like Java's client, it ignores the leader that a response without an error names."""
+    request, code = produce_request(), 0
+    with (
+        socket.create_connection(address.split(":"), PATIENCE_SECONDS) as peer,
+        peer.makefile("rb") as responses,
+        contextlib.suppress(ConnectionError),
+    ):
+        while code == 0:
+            peer.sendall(request)
+            if not (size := responses.read(4)):
+                return
+            (code,) = struct.unpack_from(">h", responses.read(int.from_bytes(size)), 5 + len(PARTITION))
+            codes.append(code)
+
+
+@pytest.mark.seconds(5)
+def test_a_broker_that_stops_leaves_no_forwarded_record_in_doubt(system):
+    cluster, codes = Cluster(system), []
+    cluster.dmq("topic", "create", "events", "--partitions", "1")
+    cluster.fill(1)
+    leader = cluster.partitions("events")[0]["leader"]
+    with ThreadPoolExecutor(8) as pool:
+        producers = [pool.submit(produce_until_refused, cluster.addresses[leader], codes) for _ in range(8)]
+        wait_for("records", lambda: len(codes) > 100)
+        assert cluster.stop(leader) == [0]
+    for producer in producers:
+        producer.result()
+    assert set(codes) <= {0, NOT_LEADER_OR_FOLLOWER}
+    stored = cluster.dmq("consume", "events", "--exit").split()
+    assert stored.count("x") == codes.count(0)
