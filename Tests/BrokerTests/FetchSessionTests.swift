@@ -73,10 +73,10 @@ struct FetchSessionTests {
         #expect(try client.fetched().0.errorCode == .fetchSessionIDNotFound)
     }
 
-    @Test("A resting session is given up although slots are free, but only if its connection has ended")
+    @Test("A resting session is given up although slots are free, if its connection ends or begins another")
     func abandonedSessions() throws {
         let node = try TestNode(lanes: 1)
-        let clients = [try node.client(), try node.client()]
+        let clients = try (0..<3).map { _ in try node.client() }
         let ids: [Int32] = try clients.map { client in
             try client.metadata(["events"])
             try client.send(BrokerClient.fetch("events", [(0, 0)], session: (0, 0)), version: 12)
@@ -86,7 +86,9 @@ struct FetchSessionTests {
         node.node.lanes.performAndWait { broker in
             let sessions = broker.service(FetchService.self).sessions
             sessions[ids[0]]?.connection?.close(because: "the client has died")
-            _ = sessions.make(partCount: 1, usesTopicIDs: true, isPrivileged: false, now: .max / 2)
+            _ = sessions.make(
+                partCount: 1, usesTopicIDs: true, isPrivileged: false, on: sessions[ids[2]]?.connection,
+                now: .max / 2)
             kept.withLock { $0 = ids.filter { sessions[$0] != nil } }
         }
         withExtendedLifetime(clients) { #expect(kept.withLock { $0 } == [ids[1]]) }
@@ -97,7 +99,7 @@ struct FetchSessionTests {
         let sessions = FetchSessions(slotCount: 2, seed: 1)
         func make(_ count: Int, at now: UInt64) -> FetchSession? {
             let session = sessions.make(
-                partCount: count, usesTopicIDs: false, isPrivileged: false, now: now)
+                partCount: count, usesTopicIDs: false, isPrivileged: false, on: nil, now: now)
             for number in 0..<count {
                 session?.set(
                     FetchPart(topic: "events", topicID: .none, asked: .init(index: Int32(number))))

@@ -152,10 +152,9 @@ enum FetchHandler {
             guard epoch == initialEpoch, !request.partitions.isEmpty,
                 let made = sessions.make(
                     partCount: request.partitions.count, usesTopicIDs: usesTopicIDs,
-                    isPrivileged: replica != nil && isFromBroker(context), now: now
+                    isPrivileged: replica != nil && isFromBroker(context), on: context.connection, now: now
                 )
             else { return nil }
-            made.connection = context.connection
             session = made
         } else {
             guard let known = sessions[request.sessionID] else { throw .init(code: .fetchSessionIDNotFound) }

@@ -28,7 +28,10 @@ final class FetchSessions {
 
     /// Creates a fetch session.
     /// - Returns: nil if the cache is full and no session can be evicted.
-    func make(partCount: Int, usesTopicIDs: Bool, isPrivileged: Bool, now: UInt64) -> FetchSession? {
+    func make(partCount: Int, usesTopicIDs: Bool, isPrivileged: Bool, on connection: Connection?, now: UInt64)
+        -> FetchSession?
+    {
+        removeAbandoned(beginningOn: connection, now: now)
         guard makeRoom(partCount: partCount, isPrivileged: isPrivileged, now: now) else { return nil }
         var id: Int32
         repeat {
@@ -36,16 +39,26 @@ final class FetchSessions {
         } while id == 0 || sessions[id] != nil
         let session = FetchSession(
             id: id, usesTopicIDs: usesTopicIDs, isPrivileged: isPrivileged, now: now)
+        session.connection = connection
         sessions[id] = session
         return session
     }
 
+    private func resting(at now: UInt64) -> [FetchSession] {
+        sessions.values.filter { now > $0.lastUsed &+ Self.evictionNanoseconds }
+    }
+
+    /// Clients that die, and those that begin again without naming their session, leave it behind with all
+    /// its partitions.
+    private func removeAbandoned(beginningOn connection: Connection?, now: UInt64) {
+        for session in resting(at: now) {
+            if let own = session.connection, own.isClosed || own === connection { remove(session.id) }
+        }
+    }
+
     private func makeRoom(partCount: Int, isPrivileged: Bool, now: UInt64) -> Bool {
-        // Clients that die, and followers that restart, leave their sessions behind with all partitions.
-        let resting = sessions.values.filter { now > $0.lastUsed &+ Self.evictionNanoseconds }
-        for session in resting where session.connection?.isClosed == true { remove(session.id) }
         if sessions.count < slotCount { return true }
-        if let oldest = resting.min(by: { $0.lastUsed < $1.lastUsed }) {
+        if let oldest = resting(at: now).min(by: { $0.lastUsed < $1.lastUsed }) {
             remove(oldest.id)
             return true
         }
