@@ -172,6 +172,8 @@ def test_a_request_reloads_the_keystore_before_its_response(system, is_increment
         assert not serves(broker, renewal.first)
         assert renewal.alter(broker, renewal.first, is_incremental=is_incremental) == ""
         assert serves(broker, renewal.first)
+        # A new setting has the file read once more. This request waits behind that.
+        assert renewal.alter(broker, renewal.first, validate_only=True) == ""
     assert "cannot be read" in renewal.alter(broker, system.new_path("none"), is_incremental=is_incremental)
 
 
