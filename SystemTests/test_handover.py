@@ -1,14 +1,18 @@
 """Producers while a broker stops and forwards their records to the next leader."""
 
 import contextlib
+import signal
 import socket
 import struct
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record import MemoryRecordsBuilder
 
-from clusters import Cluster
+from clusters import WITHOUT_BALANCER, Cluster
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -57,3 +61,40 @@ def test_a_broker_that_stops_leaves_no_forwarded_record_in_doubt(system):
     assert set(codes) <= {0, NOT_LEADER_OR_FOLLOWER}
     stored = cluster.dmq("consume", "events", "--exit").split()
     assert stored.count("x") == codes.count(0)
+
+
+@pytest.mark.seconds(8)
+def test_no_forwarded_batch_overtakes_one_that_waits_for_a_stalled_follower(system):
+    cluster, errors = Cluster(system, WITHOUT_BALANCER), []
+    # The active controller stays, so that leaders move during the stall.
+    controller = cluster.http(1, "/api/v1/raft/status")[1]["leaderId"]
+    stopping, stalled = (node for node in cluster.nodes if node != controller)
+    admin = AdminClient(cluster.client_settings | {"log_level": 0})
+    topic = NewTopic("events", 1, replica_assignment=[[stopping, stalled, controller]])
+    admin.create_topics([topic])["events"].result()
+    settings = {"enable.idempotence": True, "enable.sparse.connections": False, "log_level": 0}
+    known, new = (Producer(cluster.client_settings | settings) for _ in range(2))
+    sent = []
+
+    def send(*producers):
+        for producer in producers:
+            sent.append(str(len(sent)))
+            producer.produce("events", sent[-1], on_delivery=lambda error, _: errors.append(error))
+        time.sleep(0.1)
+
+    send(known)
+    new.list_topics("events")
+    new.produce("other", "gets a producer ID")
+    assert known.flush(PATIENCE_SECONDS) + new.flush(PATIENCE_SECONDS) == 0
+    cluster.running[stalled].send_signal(signal.SIGSTOP)
+    # The first batch answers the follower's last fetch, so it never gets the next ones.
+    send(known)
+    send(known, new)
+    cluster.running[stopping].terminate()
+    for _ in range(8):
+        send(known, new)
+    cluster.running[stalled].send_signal(signal.SIGCONT)
+    assert known.flush(PATIENCE_SECONDS) + new.flush(PATIENCE_SECONDS) == 0
+    assert cluster.running.pop(stopping).wait(PATIENCE_SECONDS) == 0
+    assert errors == [None] * len(sent)
+    assert sorted(cluster.dmq("consume", "events", "--exit").split(), key=int) == sent

@@ -23,7 +23,8 @@ private final class ChangingLeader {
         port = try fixture.listen()
         fixture.core.replicas.takeBrokerEpochs([2: 12])
         route = ForwardingRoute(
-            fixture.core, to: PeerBroker(id: 1, address: NodeAddress(host: "127.0.0.1", port: port)))
+            fixture.core, to: PeerBroker(id: 1, address: NodeAddress(host: "127.0.0.1", port: port)),
+            knownProducers: [])
     }
 
     /// After a gap in the epochs, another broker has led in between.
@@ -96,6 +97,21 @@ struct EndedLeadershipTests {
         broker.passTime()
         #expect(broker.answers.map(\.error) == [.notLeaderOrFollower, .notLeaderOrFollower])
         #expect(try broker.logEndOffset() == 0)
+    }
+
+    @Test("a new producer's second batch is not forwarded without its first")
+    func missingFirstBatch() throws {
+        let broker = try ChangingLeader()
+        broker.elect(1, epoch: 0, inSync: [1])
+        for sequence: Int32 in [1, 0, 1, 3, 2] {
+            broker.forward(TestBatches.batch(producerID: 5, producerEpoch: 0, sequence: sequence))
+            broker.passTime()
+        }
+        // The gap before the fourth batch ends the route.
+        let expected: [ErrorCode] = [
+            .notLeaderOrFollower, .none, .none, .outOfOrderSequenceNumber, .notLeaderOrFollower,
+        ]
+        #expect(broker.answers.map(\.error) == expected)
     }
 
     @Test("producers do not wait for a new leader that cannot be reached")

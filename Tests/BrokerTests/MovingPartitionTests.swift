@@ -196,7 +196,7 @@ struct MovingPartitionTests {
             broker.moveToLane(own, 1 - ownLane)
             for target in 0..<2 { broker.moveToLane(TopicPartition(topic: "events", partition: 9), target) }
             if broker.index == lane {
-                broker.handover.begin {}
+                broker.handover.begin(isPending: broker.serviceHoldsRecords) {}
                 broker.moveToLane(Self.partition, 1 - lane)
             }
             begunCount.withLock { $0 += broker.outgoing.count }

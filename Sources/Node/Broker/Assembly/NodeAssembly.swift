@@ -296,7 +296,7 @@ final class NodeAssembly: @unchecked Sendable {
     ///   - done: called once, on any thread.
     func leaveCluster(atMost milliseconds: Int64, done: @escaping @Sendable () -> Void) {
         lanes.start { lane, calm in
-            lane.handover.begin(calm)
+            lane.handover.begin(isPending: lane.serviceHoldsRecords, calm)
         } then: { [lanes, controller] in
             controller.perform { host in
                 guard let host else { return done() }

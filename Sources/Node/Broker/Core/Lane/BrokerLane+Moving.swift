@@ -78,7 +78,11 @@ extension BrokerLane {
 
     /// Whether records have reached this lane and are not appended yet.
     private func holdsRecords(of partition: TopicPartition) -> Bool {
-        handover.hasRecords(of: partition) || services.contains { $0.holdsRecords(of: partition) }
+        handover.hasRecords(of: partition) || serviceHoldsRecords(of: partition)
+    }
+
+    func serviceHoldsRecords(of partition: TopicPartition) -> Bool {
+        services.contains { $0.holdsRecords(of: partition) }
     }
 
     private func noteRerouted(_ partition: TopicPartition) {

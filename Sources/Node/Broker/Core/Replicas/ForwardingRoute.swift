@@ -37,9 +37,8 @@ struct ForwardedRecords {
 /// Forwards records of one partition to its new leader, in order. Called on one lane.
 ///
 /// The leader may not have heard of its election yet. So the first batch goes alone, again and again, until
-/// it is not refused with NOT_LEADER_OR_FOLLOWER; the others follow then. Once a batch may not have
-/// arrived, later ones are refused. They would overtake it, and a gap in the sequence numbers makes
-/// librdkafka send its open batches under a new epoch, in which the leader cannot recognize them.
+/// it is not refused with NOT_LEADER_OR_FOLLOWER; the others follow then. Once a batch has failed, later
+/// ones are refused, because they would overtake it.
 final class ForwardingRoute {
     private enum State { case probing, open, broken }
 
@@ -49,15 +48,24 @@ final class ForwardingRoute {
     /// Behind the first, until the route is open.
     private var waiting: [(ForwardedRecords, (ProduceAnswer) -> Void)] = []
     private var attemptsLeft = 200
+    /// The producers whose sequence numbers the leader checks. It accepts any number from others.
+    private var knownProducers: Set<ProducerID>
 
     private static let pauseMilliseconds: Int64 = 1
 
-    init(_ core: LaneCore, to leader: PeerBroker) {
+    init(_ core: LaneCore, to leader: PeerBroker, knownProducers: [ProducerID]) {
+        self.knownProducers = Set(knownProducers)
         self.core = core
         self.leader = leader
     }
 
     func send(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) {
+        if let header = try? RecordBatchHeader(parsing: records.records.bytes), header.hasProducerID {
+            guard header.baseSequence.rawValue == 0 || knownProducers.contains(header.producerID) else {
+                return done(ProduceAnswer(unsent: "the producer's earlier records may be missing"))
+            }
+            knownProducers.insert(header.producerID)
+        }
         if state != .probing { return transmit(records, done) }
         waiting.append((records, done))
         if waiting.count == 1 { sendFirst() }
@@ -74,7 +82,7 @@ final class ForwardingRoute {
                 core.lane.schedule(afterMilliseconds: Self.pauseMilliseconds) { [self] in sendFirst() }
                 return
             }
-            if state == .probing { state = answer.error == .notLeaderOrFollower ? .broken : .open }
+            if state == .probing { state = answer.error == .none ? .open : .broken }
             let all = waiting
             waiting = []
             for (records, done) in all.dropFirst() { transmit(records, done) }
@@ -95,6 +103,7 @@ final class ForwardingRoute {
                 guard let response = answer.body.responses.first?.partitionResponses.first else {
                     return done(ProduceAnswer(.unknownServerError))
                 }
+                if state == .open && response.errorCode != .none { state = .broken }
                 done(ProduceAnswer(forwarded: response))
             case .failure(.unreachable(let attempts)):
                 done(ProduceAnswer(unsent: attempts.joined(separator: "; ")))

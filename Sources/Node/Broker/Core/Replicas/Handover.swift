@@ -1,4 +1,5 @@
 internal import KafkaProtocol
+internal import LogStorage
 internal import NodeLinks
 internal import RecordFormat
 internal import Replication
@@ -18,6 +19,10 @@ internal import Transport
 /// | holding | wait | forwarded |
 /// | forwarding | appended | forwarded |
 ///
+/// A forwarded batch must not overtake one that was refused. So records are forwarded only for partitions
+/// whose earlier records all in-sync replicas have, and only to the first new leader
+/// (docs/decisions/0018-records-are-forwarded-at-shutdown.md).
+///
 /// Holding ends after `holdMilliseconds`, as the controller may have no other leader for a partition. Records
 /// for such a partition wait too: it has no leader once the broker may stop, and records that were appended
 /// but not acknowledged would be refused. An idempotent producer could not send them again after the
@@ -33,7 +38,8 @@ final class Handover {
     private var quietTime: UInt64 = 0
     /// Forwarded and not answered yet. The connections to other brokers end with the node.
     private var forwardedCount = 0
-    private var mayForward = true
+    /// The partitions whose records may be forwarded.
+    private var forwardable: Set<TopicPartition> = []
 
     private static let holdMilliseconds: Int64 = 2_000
     /// How long partitions are not given up because appends wait for their replicas.
@@ -50,18 +56,30 @@ final class Handover {
     // MARK: Course
 
     /// Holds records from now on.
-    /// - Parameter done: called once no append waits for its acknowledgement any more: it would be refused
-    ///   when the leader changes.
-    func begin(_ done: @escaping () -> Void) {
+    /// - Parameters:
+    ///   - isPending: whether records for a partition have arrived, and are not appended yet.
+    ///   - done: called once the earlier records are replicated, or the time for that is over.
+    func begin(isPending: @escaping (TopicPartition) -> Bool, _ done: @escaping () -> Void) {
         state = .holding
         core.lane.schedule(afterMilliseconds: Self.holdMilliseconds) { [weak self] in self?.endHolding() }
+        var unsettled = core.replicas.leaders.map { (leader: $0, end: $0.log.logEndOffset) }
         wait(atMost: Self.calmMilliseconds, then: done) { [self] in
-            core.replicas.leaders.allSatisfy { !$0.hasWaitingAppends || !isHeld($0.partition) }
+            unsettled.removeAll { leader, end in
+                if !isHeld(leader.partition) { return true }
+                if leader.hasWaitingAppends || leader.log.highWatermark < end || isPending(leader.partition) {
+                    return false
+                }
+                forwardable.insert(leader.partition)
+                return true
+            }
+            // Coordinators go on appending.
+            return unsettled.isEmpty && !core.replicas.leaders.contains(where: \.hasWaitingAppends)
         }
     }
 
     private func endHolding() {
         if state == .holding { state = .forwarding }
+        forwardable.subtract(core.replicas.leaders.map(\.partition))
         for partition in Array(held.keys) { release(partition) }
     }
 
@@ -69,7 +87,7 @@ final class Handover {
     func awaitQuiet(_ done: @escaping () -> Void) {
         let finish: () -> Void = { [self] in
             // Kafka's leaders take so long for their first records that the node would end meanwhile.
-            mayForward = core.quorum.kafkaNode == nil
+            if core.quorum.kafkaNode != nil { forwardable = [] }
             done()
         }
         wait(atMost: Self.longestQuietMilliseconds, then: finish) { [self] in
@@ -80,7 +98,7 @@ final class Handover {
     /// Forwards no more records, and calls `done` once the forwarded ones are answered. If the connections
     /// closed before, producers could not know whether those are written, and might write them twice.
     func end(_ done: @escaping () -> Void) {
-        mayForward = false
+        forwardable = []
         wait(atMost: Self.lastAnswerMilliseconds, then: done) { [self] in forwardedCount == 0 }
     }
 
@@ -123,19 +141,26 @@ final class Handover {
 
     /// Sends records to the broker that leads their partition now.
     /// - Parameter done: called once with its answer.
-    /// - Returns: false if no other broker is known to lead it, or if it is too late.
+    /// - Returns: false if they must be refused, as all later ones for the partition then are.
     func forward(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) -> Bool {
-        guard isActive, mayForward, let leader = core.peer(leading: records.partition) else { return false }
+        guard forwardable.contains(records.partition), let route = route(of: records.partition) else {
+            forwardable.remove(records.partition)
+            return false
+        }
         quietTime = core.lane.moment(afterMilliseconds: Self.quietMilliseconds)
-        let known = routes[records.partition]
-        let route = known?.leader == leader ? known : nil
-        let used = route ?? ForwardingRoute(core, to: leader)
-        routes[records.partition] = used
         forwardedCount += 1
-        used.send(records) { [self] answer in
+        route.send(records) { [self] answer in
             forwardedCount -= 1
             done(answer)
         }
         return true
+    }
+
+    private func route(of partition: TopicPartition) -> ForwardingRoute? {
+        guard let leader = core.peer(leading: partition) else { return nil }
+        if let known = routes[partition] { return known.leader == leader ? known : nil }
+        let producers = core.logs[partition]?.producerEntries.map(\.producerID) ?? []
+        routes[partition] = ForwardingRoute(core, to: leader, knownProducers: producers)
+        return routes[partition]
     }
 }
