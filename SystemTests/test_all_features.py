@@ -10,6 +10,7 @@ import threading
 import time
 import urllib.error
 import urllib.request
+from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import median
@@ -22,6 +23,9 @@ from harness import AUTHORIZER
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 SECONDS = float(os.environ.get("DMQ_ENDURANCE_SECONDS", "1"))
+# Memory follows the number of segments and the size of moved replicas, so the stored data must level off too.
+RETENTION_SECONDS = 300
+EXPIRING_TOPICS = ["events", "jobs", "dlq.jobs"]
 # Time-outs are the defaults. Segments are small, so that tiering and compaction have work within minutes.
 SETTINGS = {
     **AUTHORIZER,
@@ -40,6 +44,7 @@ class SecuredCluster(Cluster):
 
     def __init__(self, system, certificates, settings, voters):
         self.folder, self.certificates = system.new_path("nodes"), certificates
+        self.seen = defaultdict(dict)
         self.context = ssl.create_default_context(cafile=certificates / "ca.pem")
         self.context.load_cert_chain(certificates / "node.pem")
         stores = {
@@ -73,18 +78,40 @@ class SecuredCluster(Cluster):
         more = {name.replace("_", "."): value for name, value in settings.items()}
         return {**own, **more, "bootstrap.servers": self.bootstrap, "log_level": 0}
 
+    def note(self, record):
+        """Remembers a record's number and time, which must never change. Returns its place."""
+        place, content = (record.partition(), record.offset()), (int(record.value()), record.timestamp()[1])
+        assert self.seen[record.topic()].setdefault(place, content) == content
+        return place
+
+    def watch(self, stops):
+        """Sees the records before retention deletes them."""
+        settings = self.client(
+            group_id=f"watch-{self.folder.name}",
+            auto_offset_reset="earliest",
+            enable_auto_commit=False,
+            topic_metadata_refresh_interval_ms=10_000,
+        )
+        with Consumer(settings) as consumer:
+            consumer.subscribe(EXPIRING_TOPICS)
+            while not stops.is_set():
+                for record in consumer.consume(1000, 0.5):
+                    record.error() or self.note(record)
+
     def numbers(self, topic):
-        """The committed records, whose values begin with their numbers."""
+        """The numbers of all committed records. Those that have not expired must still be there."""
         settings = self.client(
             group_id=f"check-{time.time()}", auto_offset_reset="earliest", enable_partition_eof=True
         )
-        found, ended, count = [], set(), len(self.partitions(topic))
+        found, ended, count = set(), set(), len(self.partitions(topic))
         with Consumer(settings) as consumer:
             consumer.subscribe([topic])
             while len(ended) < count:
                 record = consumer.poll(PATIENCE_SECONDS)
-                ended.add(record.partition()) if record.error() else found.append(int(record.value()))
-        return sorted(found)
+                ended.add(record.partition()) if record.error() else found.add(self.note(record))
+        seen, expired = self.seen[topic], 1000 * (time.time() - RETENTION_SECONDS)
+        assert {place for place, (_, timestamp) in seen.items() if timestamp > expired} <= found
+        return sorted(number for number, _ in seen.values())
 
     def usage(self):
         """Of node 1, which runs all the time: MiB of memory, open files, and MiB in internal topics."""
@@ -291,6 +318,10 @@ def operator(system, monkeypatch):
         "config set --group tasks share.auto.offset.reset=latest",
         "queue create orders",
         *[
+            f"config set --topic {name} retention.ms={RETENTION_SECONDS}s"
+            for name in [*EXPIRING_TOPICS, "orders"]
+        ],
+        *[
             f"acl add CN=client {right}"
             for right in ["read topic:*", "write topic:*", "read group:*", "write transactional-id:writer"]
         ],
@@ -321,10 +352,11 @@ def check_levels(samples):
 def test_all_features_lose_nothing_and_level_off(operator):
     east, west, applications = operator.east, operator.west, Applications(operator.east)
     end, samples = time.monotonic() + SECONDS, []
-    with ThreadPoolExecutor(6) as pool:
+    with ThreadPoolExecutor(8) as pool:
         writers = [pool.submit(applications.produce, *load) for load in [("events", 60), ("jobs", 4)]]
         writers.append(pool.submit(applications.transact))
         readers = [pool.submit(read) for read in (applications.consume, applications.work, applications.work)]
+        readers += [pool.submit(cluster.watch, applications.stops_reading) for cluster in (east, west)]
         try:
             for turn in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count()):
                 operator.change_topics(turn)
@@ -345,6 +377,8 @@ def test_all_features_lose_nothing_and_level_off(operator):
         finally:
             applications.stops_writing.set()
             applications.stops_reading.set()
+    for reader in readers:
+        reader.result()
     assert sorted(applications.worked) == applications.written["jobs"]
     west.do("mirror promote main --wait 100s")
     assert " 0 unfinished" in west.do("queue describe jobs")
