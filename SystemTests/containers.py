@@ -1,36 +1,41 @@
 """Runs the commands of containers without a container engine. Needs root.
 
-Each container has a network namespace, a host name and a root folder of its own, with this machine's /usr and
-the tested dmq. A bridge joins them in a further namespace, "the host", on whose loopback address their ports
-are published. Nothing is reachable from this machine's network.
+Each container has a network namespace, a host name and a root folder of its own, a copy of the image
+that tools/image has built. A bridge joins them in a further namespace, "the host", on whose loopback address
+their ports are published. Nothing is reachable from this machine's network.
 """
 
+import functools
 import json
 import os
-import re
-import shutil
+import signal
 import subprocess
 import sys
+import tarfile
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
 
 from harness import BROKER_SECONDS, ROOT, SCRIPTS, Finished, System
 from scripts.waiting import wait_for
 
 HOST_ADDRESS = "10.92.0.254"
+OWN_PROCESSES = ["unshare", "--pid", "--fork", "--kill-child"]
+IMAGE_FILE = ROOT / ".build/image/dmq.tar"
 
 # Arguments: root, host name, user, working directory, pairs of source and mount point, "--", the command.
 ENTER = """
 root=$1 user=$3 directory=$4
 hostname "$2"
 shift 4
+mount -t proc proc "$root/proc"
 while [ "$1" != -- ]; do
+    [ -e "$root$2" ] || if [ -d "$1" ]; then mkdir -p "$root$2"; else install -D /dev/null "$root$2"; fi
     mount --rbind "$1" "$root$2"
     shift 2
 done
 shift
-exec chroot --userspec "$user:$user" "$root" env --ignore-environment --chdir "$directory" "$@"
+mkdir -p "$root$directory"
+exec chroot --userspec "$user" "$root" /usr/bin/env --ignore-environment --chdir "$directory" "$@"
 """
 
 
@@ -39,20 +44,49 @@ def conda_program(name: str) -> str:
 
 
 class Image:
-    """What the last stage of packaging/Dockerfile says about its containers."""
+    """The files of the built image, and what it says about its containers."""
 
-    def __init__(self) -> None:
-        text = (ROOT / "packaging/Dockerfile").read_text().replace("\\\n", "").rpartition("\nFROM ")[2]
-        words = dict(re.findall(r"^([A-Z]+) (.*)$", text, re.MULTILINE))
-        self.user = int(words["USER"])
-        self.directory = words["WORKDIR"]
-        self.command: list[str] = json.loads(words["ENTRYPOINT"]) + json.loads(words["CMD"])
-        self.environment = dict(re.findall(r"(\w+)=(\S+)", words["ENV"]))
-        self.health_check = ["sh", "-c", words["HEALTHCHECK"].partition(" CMD ")[2]]
-        self.own_folders = [self.directory, *re.findall(r"install -d -o dmq -g dmq (.*)", text)[0].split()]
+    def __init__(self, folder: Path) -> None:
+        assert IMAGE_FILE.exists(), "these tests need the image: run tools/package and tools/image"
+        with tarfile.open(IMAGE_FILE) as archive:
+            archive.extractall(folder)
+        (manifest,) = json.loads((folder / "manifest.json").read_text())
+        (layer,) = manifest["Layers"]
+        self.root = folder / "root"
+        self.root.mkdir()
+        subprocess.run(["tar", "-xf", folder / layer, "-C", self.root, "--numeric-owner"], check=True)
+        (folder / layer).unlink()
+        config = json.loads((folder / manifest["Config"]).read_text())["config"]
+        self.user: str = config["User"]
+        self.directory: str = config["WorkingDir"]
+        self.entry_point: list[str] = config["Entrypoint"]
+        self.command: list[str] = config["Cmd"]
+        self.environment: dict[str, str] = dict(pair.split("=", 1) for pair in config["Env"])
+        self.health_check = health_command(config["Healthcheck"]["Test"])
+        self.volumes: list[str] = list(config["Volumes"])
+
+    def copy(self, root: Path) -> None:
+        """Containers do not change the programs, so those are hard links."""
+        linked = ["./usr", "./opt/dmq"]
+        root.mkdir()
+        copy = 'tar -c --exclude ./dev "$@" . | tar -x --numeric-owner -C "$0"'
+        others = ["sh", "-c", copy, str(root), *(f"--exclude={path}" for path in linked)]
+        subprocess.run(others, cwd=self.root, check=True)
+        subprocess.run(["cp", "--archive", "--link", "--parents", *linked, root], cwd=self.root, check=True)
+
+    def account(self, user: str) -> tuple[str, str]:
+        """The user with its group, and its home. As in Docker, an unknown user is in the group root."""
+        name, _, group = user.partition(":")
+        rows = [line.split(":") for line in (self.root / "etc/passwd").read_text().splitlines()]
+        row = next((row for row in rows if name in (row[0], row[2])), [name, "", name, "0", "", "/"])
+        return f"{row[2]}:{group or row[3]}", row[5]
 
 
-IMAGE = Image()
+unpacked_image = functools.cache(Image)
+
+
+def health_command(test: Sequence[str]) -> list[str]:
+    return ["/bin/sh", "-c", *test[1:]] if test[0] == "CMD-SHELL" else list(test[1:])
 
 
 class Namespace:
@@ -71,52 +105,77 @@ class Namespace:
 
 
 class Container:
-    def __init__(self, system: System, name: str, address: str) -> None:
-        self.system, self.name, self.address = system, name, address
+    def __init__(self, system: System, image: Image, name: str, address: str) -> None:
+        self.system, self.image, self.name, self.address = system, image, name, address
         self.namespace = Namespace(system)
-        self.root = system.new_path(name)
         self.environment: dict[str, str] = {}
-        self.command = IMAGE.command
+        self.command = image.entry_point + image.command
+        self.user, self.directory, self.health_check = image.user, image.directory, image.health_check
         # Sources by their mount points.
         self.mounts: dict[str, Path] = {}
+        self.hosts = system.new_path("hosts")
         self._process: subprocess.Popen[bytes] | None = None
         self._log = Path(os.devnull)
-        for folder in ["/etc", "/image", "/dev/shm", "/tmp", *IMAGE.own_folders]:
-            self.path(folder).mkdir(parents=True, exist_ok=True)
-        for folder in ["/dev/shm", "/tmp", *IMAGE.own_folders]:
-            os.chown(self.path(folder), IMAGE.user, IMAGE.user)
-        self.path("/dev/fd").symlink_to("/proc/self/fd")
-        libraries = re.findall(r"=> (/\S+)/", subprocess.check_output(["ldd", system.dmq], text=True))
-        shared = ["/usr", "/bin", "/lib", "/lib64", "/proc", "/dev/null", "/dev/urandom", "/etc/ld.so.cache"]
-        shared += [folder for folder in set(libraries) if not folder.startswith(("/usr/", "/lib"))]
-        self._image = {path: Path(path) for path in shared if os.path.exists(path)} | {
-            "/image/dmq": system.dmq
-        }
+        self.create()
+
+    def create(self) -> None:
+        """Gives the container new files and new anonymous volumes, as `compose down` and `up` do."""
+        self.root = self.system.new_path(self.name)
+        self.image.copy(self.root)
+        self.path("/dev/shm").mkdir(parents=True)
+        self.path("/dev/shm").chmod(0o1777)
+        for name, target in {"fd": "", "stdin": "0", "stdout": "1", "stderr": "2"}.items():
+            self.path(f"/dev/{name}").symlink_to(f"/proc/self/fd/{target}")
+        # The machine's name servers cannot be reached.
+        self.path("/etc/nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
 
     def path(self, inside: str) -> Path:
         return self.root / inside.lstrip("/")
 
-    def _enter(self, command: Sequence[object]) -> list[object]:
-        pairs: list[object] = []
-        for inside, source in (self._image | self.mounts).items():
-            point = self.path(inside)
-            (point if source.is_dir() else point.parent).mkdir(parents=True, exist_ok=True)
-            if not point.exists():
-                point.touch()
-            pairs += [source, inside]
-        variables = {"PATH": "/image:/usr/bin:/bin", **IMAGE.environment, **self.environment}
+    def _enter(self, command: Sequence[object], processes: Sequence[str]) -> list[object]:
+        mounts = {path: Path(path) for path in ("/dev/null", "/dev/urandom", "/dev/zero")}
+        mounts |= {"/etc/hosts": self.hosts} | {path: self.path(path) for path in self.image.volumes}
+        pairs = [
+            word for inside, source in sorted((mounts | self.mounts).items()) for word in (source, inside)
+        ]
+        user, home = self.image.account(self.user)
+        variables = {"HOME": home, "HOSTNAME": self.name, **self.image.environment, **self.environment}
         return [
-            *[*self.namespace.enter, "unshare", "--mount", "--uts", "bash", "-euc", ENTER, "enter"],
-            *[self.root, self.name, IMAGE.user, IMAGE.directory, *pairs, "--"],
+            *[
+                *self.namespace.enter,
+                *processes,
+                "unshare",
+                "--mount",
+                "--uts",
+                "bash",
+                "-euc",
+                ENTER,
+                "enter",
+            ],
+            *[self.root, self.name, user, self.directory, *pairs, "--"],
             *[f"{name}={value}" for name, value in variables.items()],
             *command,
         ]
 
+    def _first_process(self) -> int | None:
+        if self._process is None or not self.is_running():
+            return None
+        pid = self._process.pid
+        return int(Path(f"/proc/{pid}/task/{pid}/children").read_text() or 0) or None
+
     def run(self, *command: object) -> Finished:
-        return self.system.run(*self._enter(command), seconds=BROKER_SECONDS)
+        """Runs a program of the image, beside the container's processes if it has any."""
+        first = self._first_process()
+        processes = [f"--pid=/proc/{first}/ns/pid"] if first else OWN_PROCESSES
+        return self.system.run(*self._enter(command, processes), seconds=BROKER_SECONDS)
+
+    def run_client(self, *command: object) -> Finished:
+        """Runs a program of this machine, with the container's network and names."""
+        names = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', self.hosts]
+        return self.system.run(*self.namespace.enter, *names, *command, seconds=BROKER_SECONDS)
 
     def start(self) -> None:
-        self._process, self._log = self.system.start(self.name, *self._enter(self.command))
+        self._process, self._log = self.system.start(self.name, *self._enter(self.command, OWN_PROCESSES))
 
     def log(self) -> str:
         return self._log.read_text(errors="replace")
@@ -129,18 +188,27 @@ class Container:
         assert self.is_running(), f"{self.name} has ended: {self.log()[-1000:]}"
 
     def wait_until_healthy(self) -> None:
-        self.wait_until("the health check", lambda: self.run(*IMAGE.health_check).status == 0)
+        self.wait_until("the health check", lambda: self.run(*self.health_check).status == 0)
+
+    def wait(self) -> int:
+        """Returns the exit status."""
+        assert self._process is not None
+        return self._process.wait(BROKER_SECONDS)
+
+    def end(self, number: signal.Signals) -> int:
+        if first := self._first_process():
+            os.kill(first, number)
+        return self.wait()
 
     def stop(self) -> None:
-        assert self._process is not None
-        self._process.terminate()
-        assert self._process.wait(BROKER_SECONDS) == 0
+        assert self.end(signal.SIGTERM) == 0
 
 
 class Host:
     def __init__(self, system: System) -> None:
         assert os.geteuid() == 0, "these tests need root, for namespaces"
         self.system = system
+        self.image = unpacked_image(system.folder.parent / "image")
         self.namespace = Namespace(system)
         self.namespace.ip(
             "link add bridge0 type bridge",
@@ -148,11 +216,11 @@ class Host:
             "link set bridge0 up",
         )
         self._containers: list[Container] = []
-        self._hosts = "127.0.0.1 localhost\n"
+        self._hosts = "127.0.0.1 localhost\n::1 localhost\n"
 
     def add(self, name: str, *aliases: str) -> Container:
         number = len(self._containers) + 1
-        container = Container(self.system, name, f"10.92.0.{number}")
+        container = Container(self.system, self.image, name, f"10.92.0.{number}")
         self.namespace.ip(
             f"link add port{number} type veth peer name eth0 netns {container.namespace.pid}",
             f"link set port{number} master bridge0 up",
@@ -161,7 +229,7 @@ class Host:
         self._containers.append(container)
         self._hosts += f"{container.address} {' '.join([name, *aliases])}\n"
         for each in self._containers:
-            each.path("/etc/hosts").write_text(self._hosts)
+            each.hosts.write_text(self._hosts)
         return container
 
     def serve(self, script: str, *arguments: object) -> None:
@@ -182,57 +250,22 @@ class Host:
         folder = self.system.new_path("volume")
         folder.mkdir()
         if files is None:
-            os.chown(folder, IMAGE.user, IMAGE.user)
+            os.chown(folder, int(self.image.user), int(self.image.user))
         for name, content in (files or {}).items():
             (folder / name).write_bytes(content)
         return folder
 
 
-def compose_services(file: Path) -> dict[str, Any]:
-    command: list[str | Path] = [
-        conda_program("docker-compose"),
-        "--file",
-        file,
-        "config",
-        "--format",
-        "json",
-    ]
-    services: dict[str, Any] = json.loads(subprocess.check_output(command))["services"]
-    return services
-
-
-def compose_up(host: Host, services: Mapping[str, Any]) -> dict[str, Container]:
-    """Starts dmq's image for each of these services."""
-    containers = {}
-    for name, service in services.items():
-        container = host.add(service.get("hostname", name), name, service.get("container_name", name))
-        # The output of `config` is a compose file again, in which a dollar is written twice.
-        container.environment = {
-            key: (value or "").replace("$$", "$") for key, value in service.get("environment", {}).items()
-        }
-        for volume in service.get("volumes", []):
-            source = host.volume()
-            if volume["type"] == "bind" and os.path.isdir(volume["source"]):
-                shutil.copytree(volume["source"], source, dirs_exist_ok=True)
-            container.mounts[volume["target"]] = source
-        for port in service.get("ports", []):
-            if "published" in port:
-                host.publish(int(port["published"]), container, port["target"])
-        containers[name] = container
-    for container in containers.values():
-        container.start()
-    return containers
-
-
 def exchange(place: Host | Container, servers: str, topic: str, *options: object) -> None:
     """Writes a record to each partition of a topic, and reads them, with kcat."""
     kcat = ["kcat", "-q", "-b", servers, *options]
-    listed = place.run(*kcat, "-L", "-J", "-m", 60, "-t", topic)
+    run = place.run if isinstance(place, Host) else place.run_client
+    listed = run(*kcat, "-L", "-J", "-m", 60, "-t", topic)
     assert listed.status == 0
     count = len(json.loads(listed.output[listed.output.index('{"orig') :])["topics"][0]["partitions"])
     expected = [f"{servers}/{partition}" for partition in range(count)]
     assert expected, f"there is no topic {topic}"
     for partition, value in enumerate(expected):
         write = [*kcat, "-P", "-t", topic, "-p", partition, "-X", "acks=all"]
-        assert place.run("sh", "-c", 'echo "$0" | "$@"', value, *write).status == 0
-    assert set(expected) <= set(place.run(*kcat, "-C", "-t", topic, "-e").output.split())
+        assert run("sh", "-c", 'echo "$0" | "$@"', value, *write).status == 0
+    assert set(expected) <= set(run(*kcat, "-C", "-t", topic, "-e").output.split())

@@ -3,7 +3,8 @@
 import pytest
 import yaml
 
-from containers import IMAGE, Host, compose_services, compose_up, exchange
+from compose_files import Project, compose_services
+from containers import Host, exchange
 from harness import ROOT
 
 pytestmark = [pytest.mark.release, pytest.mark.containers, pytest.mark.seconds(20)]
@@ -17,16 +18,17 @@ def host(system):
 
 
 def up(host, file):
-    containers = compose_up(host, compose_services(file))
-    for container in containers.values():
+    project = Project(host, compose_services(file))
+    project.up()
+    for container in project.containers.values():
         container.wait_until_healthy()
-    return containers
+    return project.containers
 
 
 def written(system, services):
     file = system.new_path("compose") / "compose.yaml"
     file.parent.mkdir()
-    file.write_text(yaml.safe_dump({"services": services}))
+    file.write_text(yaml.safe_dump({"services": services, "volumes": {"data": None}}))
     return file
 
 
@@ -42,7 +44,7 @@ def test_one_node_serves_the_host_and_containers_and_keeps_its_records(host):
     browser = ["curl", "--silent", "--location", "--header", "Accept: text/html"]
     assert "<html" in host.run(*browser, "http://localhost:9092").output
     node.stop()
-    assert node.run(*IMAGE.health_check).status != 0
+    assert node.run(*node.health_check).status != 0
     assert (node.mounts["/var/lib/dmq"] / "events-0").is_dir()
     node.start()
     node.wait_until_healthy()
@@ -140,8 +142,89 @@ def test_a_node_for_the_bitnami_image_keeps_its_data_in_that_volume(system, host
         "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093",
         "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092",
     ]
-    service = {"image": "dmq", "environment": environment, "volumes": [f"./absent:{point}"]}
+    service = {"image": "dmq", "environment": environment, "volumes": [f"{host.volume()}:{point}"]}
     node = up(host, written(system, {"queue": service}))["queue"]
     create_topic(node)
     exchange(host.add("client"), "queue:9092", "events")
     assert (node.mounts[point] / data / "events-0").is_dir()
+
+
+# The prefix of variables, the folder and the ending of tools, and the usual volume.
+VENDORS = {
+    "apache": ("KAFKA_", "/opt/kafka/bin/", ".sh", "/tmp/kraft-combined-logs"),
+    "confluent": ("KAFKA_", "", "", "/var/lib/kafka/data"),
+    "bitnami": ("KAFKA_CFG_", "/opt/bitnami/kafka/bin/", ".sh", "/bitnami/kafka"),
+}
+HEALTH_CHECKS = [
+    "nc -z localhost 9092",
+    "echo > /dev/tcp/localhost/9092",
+    "netstat -ltn | grep -q :9092",
+    "cub kafka-ready -b localhost:9092 1 1",
+    "kafka-broker-api-versions --bootstrap-server localhost:9092",
+    "kafka-cluster.sh cluster-id --bootstrap-server localhost:9092",
+]
+
+
+@pytest.mark.parametrize("vendor", VENDORS)
+def test_health_checks_and_an_init_container_run_and_records_outlive_the_containers(system, host, vendor):
+    prefix, folder, ending, point = VENDORS[vendor]
+
+    def tool(name):
+        return f"{folder}kafka-{name}{ending} --bootstrap-server kafka:9092"
+
+    seed = f"""
+        set -e
+        {tool("topics")} --create --if-not-exists --topic orders --partitions 1
+        echo order | {tool("console-producer")} --topic orders
+    """
+    services = {
+        "kafka": {
+            "image": "dmq",
+            "environment": {f"{prefix}ADVERTISED_LISTENERS": "PLAINTEXT://kafka:9092"},
+            "healthcheck": {"test": f"{tool('topics')} --list"},
+            "volumes": [f"data:{point}"],
+        },
+        "seed": {
+            "image": "dmq",
+            "depends_on": {"kafka": {"condition": "service_healthy"}},
+            "command": ["bash", "-c", seed],
+        },
+    }
+    project = Project(host, compose_services(written(system, services)))
+    node = project.containers["kafka"]
+    for count in (1, 2):
+        project.up()
+        assert project.containers["seed"].wait() == 0
+        assert node.run("dmq", "consume", "orders", "--exit").output == "order\n" * count
+        assert [check for check in HEALTH_CHECKS if node.run("sh", "-c", check).status] == []
+        assert "log directory" not in "".join(line for line in node.log().splitlines() if "warn" in line)
+        project.down()
+    assert all(node.run("sh", "-c", check).status for check in HEALTH_CHECKS[:4])
+
+
+@pytest.mark.parametrize("kind", ["JKS", "PEM"])
+def test_the_certificate_folder_of_the_bitnami_image(system, host, kind):
+    made = system.new_path("certificates")
+    assert system.run(system.dmq, "tls", "make-test-certificates", made).status == 0
+    store = ["-in", made / "node.pem", "-out", made / "node.p12", "-passout", "pass:sesame"]
+    assert system.run("openssl", "pkcs12", "-export", *store).status == 0
+    sources = {"keystore.jks": "node.p12", "keystore.pem": "node.pem", "keystore.key": "node.pem"}
+    sources[f"truststore.{kind.lower()}"] = "ca.pem"
+    node = host.add("kafka")
+    files = {f"kafka.{name}": (made / source).read_bytes() for name, source in sources.items()}
+    node.mounts["/opt/bitnami/kafka/config/certs"] = host.volume(files)
+    node.environment = {
+        "KAFKA_CFG_LISTENERS": "OPEN://localhost:9092,SSL://localhost:9093",
+        "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "OPEN:SSL,SSL:SSL",
+        "KAFKA_TLS_TYPE": kind,
+        "KAFKA_TLS_OPEN_CLIENT_AUTH": "none",
+        "KAFKA_CERTIFICATE_PASSWORD": "sesame",
+    }
+    node.start()
+    node.wait_until_healthy()
+    kcat = ["kcat", "-L", "-m", 3, "-Xsecurity.protocol=SSL", f"-Xssl.ca.location={made}/ca.pem"]
+    assert node.run_client(*kcat, "-b", "localhost:9092").status == 0
+    assert node.run_client(*kcat, "-b", "localhost:9093").status != 0
+    own = [f"-Xssl.{part}.location={made}/node.pem" for part in ("key", "certificate")]
+    assert node.run_client(*kcat, *own, "-b", "localhost:9093").status == 0
+    assert "sesame" not in node.log() and "PRIVATE" not in node.log()

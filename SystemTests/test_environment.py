@@ -207,3 +207,94 @@ def test_format_takes_variables_and_passwords_from_files(system):
     assert metadata(system, broker.address, *(f"-X{each}" for each in [*login, "sasl.password=a,b"]))[
         "brokers"
     ]
+
+
+def logs_in(system, address, mechanism, user, password):
+    login = [f"sasl.mechanism={mechanism}", f"sasl.username={user}", f"sasl.password={password}"]
+    options = [word for each in ["security.protocol=SASL_PLAINTEXT", *login] for word in ("-X", each)]
+    return system.run(system.dmq, "topic", "list", "-b", address, *options).status == 0
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_the_image_takes_users_from_a_jaas_file(system, encoding):
+    text = f"""// For brokers.
+        KafkaServer {{
+            org.apache.kafka.common.security.scram.ScramLoginModule required;
+            {PLAIN} user_alice="wö\\"nder"; {PLAIN} user_alice="later" user_carol="c";
+        }};
+
+        two.KafkaServer {{ {PLAIN} user_bob="builder"; }};
+        Client {{ {PLAIN} user_eve="e"; }};
+    """
+    file = system.new_path("jaas.conf")
+    file.write_text(text, encoding, newline="\r\n")
+    variables = {
+        "DMQ_IN_IMAGE": "true",
+        "DMQ_LOG_DIRS": system.new_path("data"),
+        "KAFKA_OPTS": f"-Xmx1G -Djava.security.auth.login.config={file}",
+        "KAFKA_LISTENERS": "ONE://127.0.0.1:0,TWO://127.0.0.1:0,OWN://127.0.0.1:0",
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "ONE:SASL_PLAINTEXT,TWO:SASL_PLAINTEXT,OWN:SASL_PLAINTEXT",
+        "KAFKA_LISTENER_NAME_OWN_PLAIN_SASL_JAAS_CONFIG": f'{PLAIN} user_dave="d";',
+        "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
+    }
+    broker, log = start(system, variables)
+    users = {"alice": 'wö"nder', "bob": "builder", "carol": "c", "dave": "d", "eve": "e"}
+    admitted = [
+        [user for user in users if logs_in(system, address, "PLAIN", user, users[user])]
+        for address in broker.addresses
+    ]
+    assert admitted == [["alice", "carol"], ["bob"], ["dave"]]
+    assert "builder" not in log.read_text()
+    file.write_text(text.replace('"builder"', '"builder'), encoding, newline="\r\n")
+    refused = system.run(*command(system, variables, "server"), seconds=60)
+    assert refused.status == 2 and "line 7: a value has no closing quote" in refused.output
+
+
+@pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-512"])
+def test_three_nodes_of_the_image_have_the_users_of_bitnamis_variables(system, mechanism):
+    clients, quorum = ([f"127.0.0.1:{free_port()}" for _ in range(3)] for _ in range(2))
+    common = {
+        "DMQ_IN_IMAGE": "true",
+        "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        "KAFKA_CFG_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+        "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS": ",".join(f"{n}@{address}" for n, address in enumerate(quorum)),
+        "KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL": mechanism,
+        "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": mechanism,
+        "KAFKA_CONTROLLER_PASSWORD": "sesame 1",
+        "KAFKA_INTER_BROKER_PASSWORD": "sesame,2",
+        "KAFKA_CLIENT_USERS": "alice,bob",
+        "KAFKA_CLIENT_PASSWORDS": 'sesame3,sesame"4',
+    }
+    started = []
+    for number in range(3):
+        own = {
+            "DMQ_LOG_DIRS": system.new_path("data"),
+            "KAFKA_CFG_NODE_ID": number,
+            "KAFKA_CFG_LISTENERS": f"CLIENT://{clients[number]},CONTROLLER://{quorum[number]}",
+        }
+        started.append(system.start("broker", *command(system, common | own, "server")))
+    for process, log in started:
+        Broker(process, log)
+        assert "sesame" not in log.read_text()
+    for address, offered in zip(clients, ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"], strict=True):
+        assert logs_in(system, address, offered, "bob", 'sesame"4')
+        assert not logs_in(system, address, offered, "user", "bitnami")
+
+
+@pytest.mark.parametrize("variables", [{"KAFKA_ZOOKEEPER_CONNECT": "127.0.0.1:1"}, {}])
+def test_a_lone_broker_with_zookeeper_names_the_setting_that_joins_brokers(system, variables):
+    broker, log = start(system, variables, "--listen", "127.0.0.1:0")
+    health = system.run(system.dmq, "cluster", "health", "-b", broker.address)
+    overview = system.run("curl", "--silent", "--fail", f"http://{broker.address}/api/v1/overview")
+    assert health.status == overview.status == 0
+    for text in (log.read_text(), health.output, overview.output):
+        assert ("controller.quorum.voters=" in text) == bool(variables)
+
+
+def test_the_banner_has_the_url_of_the_console_unless_it_is_off(system):
+    broker, log = start(system, {}, "--listen", "127.0.0.1:0")
+    (url,) = re.findall(r"console at (\S+)", log.read_text())
+    assert "<html" in system.run("curl", "--silent", "--location", "-H", "Accept: text/html", url).output
+    assert broker.stop() == 0
+    _, log = start(system, {"DMQ_HTTP_CONSOLE_ENABLED": "false"}, "--listen", "127.0.0.1:0")
+    assert "console at" not in log.read_text()

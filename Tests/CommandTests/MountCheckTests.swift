@@ -14,7 +14,8 @@ struct MountCheckTests {
             /swap none swap sw 0 0
             """
         func missing(_ path: String) -> String? {
-            MountCheck.missingMount(of: path, table: table, mounted: "/dev/vdc /data xfs rw 0 0")
+            MountCheck.missingMount(
+                of: path, table: MountTable(table), mounted: MountTable("/dev/vdc /data xfs rw 0 0"))
         }
         #expect(missing("/var/lib/dmq") == "/var/lib/dmq" && missing("/var/lib/dmq/one") == "/var/lib/dmq")
         #expect(missing("/var/lib/dmq2") == nil && missing("/data/dmq") == nil)

@@ -117,21 +117,13 @@ private func fuzzSaslClient(_ input: [UInt8]) throws {
 
 /// What was read is read again from the same options in quotes.
 private func fuzzLoginConfiguration(_ input: [UInt8]) throws {
-    let read = try JAASConfiguration(parsing: String(decoding: input, as: UTF8.self))
-    var text = "\(read.module) required"
-    for (name, value) in read.options {
-        text += " \(name)=\""
-        for scalar in value.unicodeScalars {
-            switch scalar {
-            case "\n": text += "\\n"
-            case "\r": text += "\\r"
-            case "\"", "\\": text += "\\\(scalar)"
-            default: text.unicodeScalars.append(scalar)
-            }
-        }
-        text += "\""
-    }
-    guard try JAASConfiguration(parsing: text + ";") == read else {
+    let given = String(decoding: input, as: UTF8.self)
+    _ = try? JAASConfiguration.sections(inFile: given)
+    let sections = try? JAASConfiguration.sections(inFile: "KafkaServer {\(given)\n};")
+    let read = try JAASConfiguration(parsing: given)
+    guard sections == ["KafkaServer": [read]] else { throw FuzzFailure("a file is read differently") }
+    let text = JAASConfiguration.text(module: read.module, options: Array(read.options))
+    guard try JAASConfiguration(parsing: text) == read else {
         throw FuzzFailure("the options are not read again: \(text)")
     }
 }

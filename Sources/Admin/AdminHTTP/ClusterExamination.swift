@@ -34,6 +34,7 @@ struct ClusterExamination {
             facts.silent.updateValue(nil, forKey: id)
         }
         facts.addDirectories(directories, reserves: found.reserves)
+        facts.addZooKeeper(try call.node().settings.text(Finding.zooKeeperSetting))
         let balance = try Self.balance(call, leader: quorum.leaderID, registered).map(BalanceStatus.init)
         let mirrors = (try? call.ask(ManageMirrorRequest(), version: 0))?.mirrors ?? []
         var question = DescribeConfigsRequest(resources: [])

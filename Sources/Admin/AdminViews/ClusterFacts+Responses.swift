@@ -18,6 +18,14 @@ extension ClusterFacts {
         }
     }
 
+    /// - Parameter servers: `zookeeper.connect` of any broker.
+    public mutating func addZooKeeper(_ servers: String?) {
+        guard brokers.count == 1, let id = brokers.first,
+            let finding = Finding.ofLoneBroker(id, zooKeeper: servers)
+        else { return }
+        blockers.append(finding)
+    }
+
     /// Adds the problems that the balancer, the stored settings, the mirrors and the queues report.
     public mutating func addServices(
         balance: BalanceStatus?, unreadableSettings: String?, mirrors: [ManageMirrorResponse.Status],

@@ -11,4 +11,18 @@ extension Finding {
         ]
         return finding
     }
+
+    /// The setting through which the brokers of older Kafka clusters find each other.
+    public static let zooKeeperSetting = "zookeeper.connect"
+
+    /// The only broker of a cluster is configured for ZooKeeper, so it may be meant to have peers.
+    /// - Parameter servers: its value of `zooKeeperSetting`.
+    public static func ofLoneBroker(_ id: Int32, zooKeeper servers: String?) -> Finding? {
+        guard let servers, !servers.isEmpty else { return nil }
+        return Finding(
+            .advice, .quorum,
+            "broker \(id) is a cluster of its own, because \(zooKeeperSetting) has no effect; if it should "
+                + "have peers, start all of them with empty log directories and the same voters",
+            remedy: "dmq server --set controller.quorum.voters=ID@HOST:PORT,...")
+    }
 }

@@ -176,5 +176,17 @@ public final class PosixFileSystem: FileSystem {
             && status.st_mode & 0o044 != 0
     }
 
+    /// Whether this process may create files in a folder.
+    public static func isWritable(_ path: String) -> Bool {
+        (try? SystemCall.run(.stat, path) { access(path, W_OK | X_OK) }) != nil
+    }
+
+    /// The IDs of a file's owner and group; nil if they cannot be found out.
+    public static func owner(of path: String) -> (user: UInt32, group: UInt32)? {
+        var status = stat()
+        guard (try? SystemCall.run(.stat, path) { stat(path, &status) }) != nil else { return nil }
+        return (status.st_uid, status.st_gid)
+    }
+
     public func lock(_ path: String) throws(IOError) -> any DirectoryLock { try PosixDirectoryLock(path) }
 }

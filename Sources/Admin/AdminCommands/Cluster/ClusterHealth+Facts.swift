@@ -34,6 +34,7 @@ extension ClusterHealth.Report {
         facts.fenced = registered.subtracting(cluster.brokers.filter { !$0.isFenced }.map(\.id))
         facts.silent = silentBrokers.mapValues { $0.fact }
         facts.addDirectories(directories, reserves: reserves)
+        facts.addZooKeeper(zooKeeperServers)
         facts.addServices(
             balance: balance, unreadableSettings: unreadableSettings, mirrors: mirrors,
             queueProblems: queueProblems)

@@ -23,6 +23,51 @@ public struct JAASConfiguration: Hashable, Sendable {
 
     public init(parsing text: String) throws(JAASError) {
         var tokens = JAASTokens(text)
+        try self.init(&tokens)
+        if try tokens.next() != nil { throw JAASError("there must be one login module only") }
+    }
+
+    /// Reads a JAAS file, whose sections have the form `NAME { MODULE; MODULE; };`.
+    /// - Returns: the modules of each section.
+    public static func sections(inFile text: String) throws(JAASError) -> [String: [JAASConfiguration]] {
+        var tokens = JAASTokens(text)
+        var sections: [String: [JAASConfiguration]] = [:]
+        do throws(JAASError) {
+            while let token = try tokens.next() {
+                guard case .word(let name) = token, try tokens.skip("{") else {
+                    throw JAASError("a section must begin with its name and {")
+                }
+                if sections[name] != nil { throw JAASError("a section is repeated") }
+                var modules: [JAASConfiguration] = []
+                while try !tokens.skip("}") { modules.append(try JAASConfiguration(&tokens)) }
+                sections[name] = modules
+                _ = try tokens.skip(";")
+            }
+        } catch {
+            throw JAASError("line \(tokens.lineNumber(in: text)): \(error)")
+        }
+        return sections
+    }
+
+    /// Writes a module with its options as a value of `sasl.jaas.config`.
+    public static func text(module: String, options: [(key: String, value: String)]) -> String {
+        var text = "\(module) required"
+        for (name, value) in options {
+            text += " \(name)=\""
+            for scalar in value.unicodeScalars {
+                switch scalar {
+                case "\n": text += "\\n"
+                case "\r": text += "\\r"
+                case "\"", "\\": text += "\\\(scalar)"
+                default: text.unicodeScalars.append(scalar)
+                }
+            }
+            text += "\""
+        }
+        return text + ";"
+    }
+
+    private init(_ tokens: inout JAASTokens) throws(JAASError) {
         guard case .word(let module)? = try tokens.next() else {
             throw JAASError("it must begin with the name of a login module")
         }
@@ -45,7 +90,6 @@ public struct JAASConfiguration: Hashable, Sendable {
             case .symbol, nil: throw JAASError("the option \(name) has no value")
             }
         }
-        if try tokens.next() != nil { throw JAASError("there must be one login module only") }
         self.module = module
         self.options = options
     }
@@ -89,6 +133,19 @@ private struct JAASTokens {
         let word = rest.prefix(while: Self.isWordPart)
         rest = rest[word.endIndex...]
         return .word(String(word))
+    }
+
+    /// Consumes the next token if it is `symbol`.
+    mutating func skip(_ symbol: Character) throws(JAASError) -> Bool {
+        var ahead = self
+        guard try ahead.next() == .symbol(symbol) else { return false }
+        self = ahead
+        return true
+    }
+
+    /// The line of the last character that was read from `text`.
+    func lineNumber(in text: String) -> Int {
+        1 + text.unicodeScalars[..<rest.startIndex].dropLast().count { $0 == "\n" }
     }
 
     private static func isWordPart(_ scalar: Unicode.Scalar) -> Bool {

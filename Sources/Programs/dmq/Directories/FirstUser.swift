@@ -20,6 +20,14 @@ struct FirstUser: Equatable {
 
     private static let names = ["name", "password", "saltedpassword", "salt", "iterations", "passwordfile"]
 
+    init(_ mechanism: ScramMechanism, name: String, password: String) {
+        self.mechanism = mechanism
+        self.name = name
+        self.password = password
+        (passwordPath, saltedPassword, salt) = (nil, nil, nil)
+        iterations = ScramMechanism.standardIterations
+    }
+
     init(parsing text: String) throws(CommandLineError) {
         func refuse(_ reason: String) -> CommandLineError {
             // The text may contain a password.

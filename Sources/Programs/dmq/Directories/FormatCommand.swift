@@ -19,6 +19,9 @@ enum FormatCommand {
             CommandOption(
                 "directory-id", .text, placeholder: "ID", repeats: true,
                 summary: "of the first of log.dirs; given again: of the next one [random]"),
+            CommandOption(
+                "ignore-formatted", .flag,
+                summary: "succeed without adding the users if the node has run before"),
             FirstUser.option, PasswordInput.option,
         ],
         examples: [
@@ -41,7 +44,7 @@ enum FormatCommand {
     static func run(_ command: ParsedCommand) async throws -> Int32 {
         var clusterID = try clusterID(command)
         let directoryIDs = try directoryIDs(command)
-        let users = try command.texts(FirstUser.option.name).map { try FirstUser(parsing: $0) }
+        var users = try command.texts(FirstUser.option.name).map { try FirstUser(parsing: $0) }
         let given = try ServerSettings(command)
         let configuration = try given.configuration(try given.values().values)
         guard directoryIDs.count <= configuration.directoryPaths.count else {
@@ -49,7 +52,11 @@ enum FormatCommand {
                 option: "--directory-id", value: "\(directoryIDs[configuration.directoryPaths.count])",
                 reason: "log.dirs has no directory for it")
         }
-        if !users.isEmpty, DirectoryFormat.hasMetadata(configuration, PosixFileSystem()) {
+        if !DirectoryFormat.hasMetadata(configuration, PosixFileSystem()) {
+            users = given.environment.firstUsers + users
+        } else if command.flag("ignore-formatted") {
+            users = []
+        } else if !users.isEmpty {
             throw CommandFailure("the node has run before: start it and add users with dmq user add")
         }
         let servers = ClusterIdentity.servers(configuration)
@@ -58,17 +65,8 @@ enum FormatCommand {
         {
             clusterID = try await ClusterIdentity.ask(servers, configuration)
         }
-        let credentials = try users.map { user in
-            try user.credential { name in
-                guard let path = user.passwordPath else { return try PasswordInput.read(command, for: name) }
-                return try PasswordInput.read(path: path)
-            }
-        }
-        let written = try DirectoryFormat.write(
-            configuration, clusterID: clusterID, directoryIDs: directoryIDs, users: credentials,
-            fileSystem: PosixFileSystem(),
-            timeSource: SystemClock(),
-            logger: Logger(component: "dmq", minimumLevel: .warn, sink: StandardErrorLog()))
+        let written = try write(
+            configuration, users, command, clusterID: clusterID, directoryIDs: directoryIDs)
         let output = Output()
         if command.flag("json") {
             try output.json { json in
@@ -84,6 +82,25 @@ enum FormatCommand {
         }
         try output.flush()
         return 0
+    }
+
+    /// Formats the directories, and syncs them.
+    /// - Parameter command: says where to read a password that a user lacks.
+    /// - Returns: the cluster's ID.
+    static func write(
+        _ configuration: BrokerConfiguration, _ users: [FirstUser], _ command: ParsedCommand,
+        clusterID: String? = nil, directoryIDs: [DirectoryID] = []
+    ) throws -> String {
+        let credentials = try users.map { user in
+            try user.credential { name in
+                guard let path = user.passwordPath else { return try PasswordInput.read(command, for: name) }
+                return try PasswordInput.read(path: path)
+            }
+        }
+        return try DirectoryFormat.write(
+            configuration, clusterID: clusterID, directoryIDs: directoryIDs, users: credentials,
+            fileSystem: PosixFileSystem(), timeSource: SystemClock(),
+            logger: Logger(component: "dmq", minimumLevel: .warn, sink: StandardErrorLog()))
     }
 
     private static func clusterID(_ command: ParsedCommand) throws(CommandLineError) -> String? {

@@ -11,6 +11,10 @@ struct EnvironmentSettings {
     /// Variables that have no effect or are misleading, each as a sentence.
     private(set) var warnings: [String] = []
     private(set) var errors: [SettingError] = []
+    /// The SCRAM users of a new cluster.
+    private(set) var firstUsers: [FirstUser] = []
+    /// Whether the variables are written for Bitnami's image.
+    let isBitnami: Bool
 
     /// The sets of keys that stand for one setting, such as `log.retention.ms` and `log.retention.hours`.
     private static let synonyms: [[String]] =
@@ -19,13 +23,13 @@ struct EnvironmentSettings {
 
     /// - Parameters:
     ///   - reportsMountedFiles: whether to warn of files that Kafka's images would read.
-    ///   - givenKeys: the keys in the node's file and options.
-    init(_ environment: [String: String], reportsMountedFiles: Bool, givenKeys: @autoclosure () -> [String]) {
+    ///   - given: the keys in the node's file and options.
+    init(_ environment: [String: String], reportsMountedFiles: Bool, givenKeys given: [String]) {
         let image = ImageVariables(environment)
         clusterID = image.clusterID
+        isBitnami = image.isBitnami
         warnings = image.warnings + (reportsMountedFiles ? ImageVariables.mountedFileWarnings() : [])
         if image.variables.isEmpty { return }
-        let given = givenKeys()
         var chosen: [SettingVariable] = []
         for variable in image.variables.sorted(by: { $0.convention > $1.convention }) {
             let keys = Self.keys(like: variable.key)
@@ -46,6 +50,12 @@ struct EnvironmentSettings {
             !Self.keys(like: variable.key).contains { known.contains($0) }
         }
         check(chosen + defaults)
+    }
+
+    mutating func add(_ security: ImageSecurity) {
+        taken += security.variables
+        warnings += security.warnings
+        firstUsers = security.firstUsers
     }
 
     /// `key` and its synonyms.

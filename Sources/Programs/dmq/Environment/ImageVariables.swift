@@ -12,16 +12,20 @@ struct ImageVariables {
     /// Variables that have no effect, each as a sentence with the remedy.
     private(set) var warnings: [String] = []
     /// Whether the variables are written for Bitnami's image.
-    private let isBitnami: Bool
+    let isBitnami: Bool
+
+    /// dmq's image sets this variable. Elsewhere, files at the paths of Kafka's images may be Kafka's own.
+    static let imageVariable = "DMQ_IN_IMAGE"
+    static let isInImage = ProcessEnvironment.value(imageVariable) == "true"
 
     /// Not `KAFKA_CLUSTER_ID`: the apache/kafka image ignores it, so nodes may have any values there.
     private static let idNames = ["DMQ_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "CLUSTER_ID"]
     private static let secretsPath = "/etc/kafka/secrets/"
-    /// Volumes are mounted here or at `kafka` below it. An empty folder of the host here hides the latter.
-    private static let bitnamiVolumePath = "/bitnami"
     /// Where the images take a mounted file of settings from.
     private static let mountedFilePaths = [
         "/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties",
+        "/opt/bitnami/kafka/config/server.properties", "/opt/kafka/config/server.properties",
+        "/opt/kafka/config/kraft/server.properties",
     ]
 
     /// Variables that name a file in `secretsPath`.
@@ -55,15 +59,19 @@ struct ImageVariables {
 
     /// For a node without `--config`. A mounted file may have its access control, or its log directories.
     static func mountedFileWarnings() -> [String] {
-        mountedFilePaths.filter(exists).map { "\($0) is not read; use the command: server --config \($0)" }
+        // The image has empty files at some of these paths, for scripts that edit them.
+        (isInImage ? mountedFilePaths : []).filter {
+            exists($0) && (try? SmallFile.read($0))?.isEmpty != true
+        }.map { "\($0) is not read; use the command: server --config \($0)" }
     }
 
-    private static func exists(_ path: String) -> Bool {
+    static func exists(_ path: String) -> Bool {
         (try? PosixFileSystem().attributes(of: path)) != nil
     }
 
     private mutating func read(_ name: String, _ value: String) {
-        if name == "KAFKA_OPTS", value.contains("java.security.auth.login.config") {
+        if Self.isInImage, ImageSecurity.reads(name) { return }
+        if name == "KAFKA_OPTS", value.contains(ImageSecurity.fileProperty) {
             warnings.append("the JAAS file in KAFKA_OPTS is not read; \(Self.loginRemedy)")
         }
         guard let variable = SettingVariable(name: name, value: value) else { return }
@@ -82,6 +90,9 @@ struct ImageVariables {
             }
         } else if name == "KAFKA_TLS_CLIENT_AUTH" {
             append(name, BrokerSettings.clientCertificates.name, value)
+        } else if name.hasPrefix("KAFKA_TLS_"), name.hasSuffix("_CLIENT_AUTH") {
+            let listener = name.dropFirst("KAFKA_TLS_".count).dropLast("_CLIENT_AUTH".count).lowercased()
+            append(name, "listener.name.\(listener).\(BrokerSettings.clientCertificates.name)", value)
         } else if ["KAFKA_CLIENT_USERS", "KAFKA_INTER_BROKER_USER", "KAFKA_CONTROLLER_USER"].contains(name) {
             warnings.append("\(name) is ignored: \(Self.loginRemedy)")
         } else {
@@ -109,12 +120,6 @@ struct ImageVariables {
                         name: advertised.name, convention: .apache, key: BrokerSettings.listeners.name,
                         value: listeners.joined(separator: ",")))
             }
-        }
-        if isBitnami, Self.exists(Self.bitnamiVolumePath) {
-            result.append(
-                SettingVariable(
-                    name: "KAFKA_CFG_*", convention: .bitnami, key: BrokerSettings.logDirectories.name,
-                    value: Self.bitnamiVolumePath + "/kafka/data"))
         }
         return result
     }

@@ -74,6 +74,9 @@ enum ServerCommand {
         do {
             var configuration = try given.configuration(settings)
             try MountCheck.run(configuration)
+            for warning in given.places.warnings(configuration.directoryPaths) {
+                logger.log(.warn, "log directory", [LogField("reason", warning)])
+            }
             let servers = ClusterIdentity.servers(configuration)
             if configuration.newClusterID == nil, !servers.isEmpty,
                 !DirectoryFormat.exists(configuration, PosixFileSystem())
@@ -81,6 +84,10 @@ enum ServerCommand {
                 let names = servers.map(\.description).joined(separator: ",")
                 logger.log(.info, "asking for the cluster's ID", [LogField("servers", names)])
                 configuration.newClusterID = try await ClusterIdentity.ask(servers, configuration)
+            }
+            let users = given.environment.firstUsers
+            if !users.isEmpty, !DirectoryFormat.exists(configuration, PosixFileSystem()) {
+                _ = try FormatCommand.write(configuration, users, command)
             }
             return serve(configuration, settings, configFile: command.textIfGiven("config"), logger)
         } catch let error as SettingErrors {

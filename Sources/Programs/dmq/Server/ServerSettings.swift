@@ -12,9 +12,13 @@ struct ServerSettings {
     let commandLine: [(key: String, value: String)]
     /// Remarks about the topology, for the log.
     private(set) var notes: [String] = []
-    let environment: EnvironmentSettings
-    /// `--default-data-dir`, unless the file or an option names the log directories.
-    private let defaultDirectory: String?
+    private(set) var environment: EnvironmentSettings
+    let places: DataPlaces
+    /// The log directory, if no file, option or variable names one.
+    private var fallbackDirectory: String?
+    private var directoryError: SettingError?
+    /// The errors that `review` does not have.
+    var errors: [SettingError] { environment.errors + [directoryError].compactMap { $0 } }
 
     private static let directoryKeys = EnvironmentSettings.keys(like: BrokerSettings.logDirectories.name)
 
@@ -71,23 +75,29 @@ struct ServerSettings {
         commandLine = pairs
         let file = try command.textIfGiven("config").map(Self.read)
         self.file = file
-        let options = pairs.map(\.key)
-        func givenKeys() -> [String] {
-            options + Array(SettingsReview(file: file).values.texts(in: .file).keys)
-        }
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
+        let variables = isIgnored ? [:] : ProcessEnvironment.all
+        let given =
+            pairs.map(\.key)
+            + (file == nil ? [] : Array(SettingsReview(file: file).values.texts(in: .file).keys))
         environment = EnvironmentSettings(
-            isIgnored ? [:] : ProcessEnvironment.all, reportsMountedFiles: !isIgnored && file == nil,
-            givenKeys: givenKeys())
-        defaultDirectory = command.textIfGiven("default-data-dir").flatMap { path in
-            givenKeys().contains { Self.directoryKeys.contains($0) } ? nil : path
+            variables, reportsMountedFiles: !isIgnored && file == nil, givenKeys: given)
+        places = DataPlaces(
+            defaultDirectory: command.textIfGiven("default-data-dir"), isBitnami: environment.isBitnami)
+        if !isIgnored, ImageVariables.isInImage { environment.add(ImageSecurity(variables, review().values)) }
+        let keys = given + environment.taken.map(\.key)
+        guard readsEnvironment, !keys.contains(where: { Self.directoryKeys.contains($0) }) else { return }
+        do throws(SettingError) {
+            let path = try places.choose()
+            if [path] != SettingValues().logDirectoryPaths { fallbackDirectory = path }
+        } catch {
+            directoryError = error
         }
     }
 
     /// The file and all other sources together. `environment` has its own errors and warnings.
     func review() -> SettingsReview {
-        // `log.dirs` and a later `log.dir` both replace it.
-        let fallback = defaultDirectory.map { [(key: BrokerSettings.logDirectory.name, value: $0)] } ?? []
+        let fallback = fallbackDirectory.map { [(key: BrokerSettings.logDirectory.name, value: $0)] } ?? []
         let variables = environment.taken.map { (key: $0.key, value: $0.value) }
         return SettingsReview(file: file, commandLine: fallback + variables + commandLine)
     }
@@ -95,40 +105,22 @@ struct ServerSettings {
     /// - Throws: all errors of the settings, not only the first.
     func values() throws(SettingErrors) -> (values: SettingValues, warnings: [SettingWarning]) {
         let review = review()
-        let errors = environment.errors + review.errors
+        let errors = errors + review.errors
         guard errors.isEmpty else { throw SettingErrors(errors: errors) }
         return (review.values, review.warnings)
     }
 
     func configuration(_ settings: SettingValues) throws(SettingErrors) -> BrokerConfiguration {
-        var configuration = try Self.configuration(settings, paths: settings.logDirectoryPaths)
+        let paths = settings.logDirectoryPaths.map(DataPlaces.absolute)
+        var configuration = try BrokerConfiguration(
+            settings, directoryPaths: paths, coreCount: Machine.coreCount)
         configuration.newClusterID = environment.clusterID?.value
-        try checkNoDataIsLeftBehind(configuration)
+        do throws(SettingError) {
+            try places.check(paths, namedBy: environment.taken.first { Self.directoryKeys.contains($0.key) })
+        } catch {
+            throw SettingErrors(errors: [error])
+        }
         return configuration
-    }
-
-    private static func configuration(
-        _ settings: SettingValues, paths: [String]
-    ) throws(SettingErrors) -> BrokerConfiguration {
-        let here = Machine.currentDirectory ?? "/"
-        return try BrokerConfiguration(
-            settings, directoryPaths: paths.map { absolute($0, from: here) }, coreCount: Machine.coreCount)
-    }
-
-    /// A variable that was meant for Kafka must not make a node with data start empty.
-    private func checkNoDataIsLeftBehind(_ configuration: BrokerConfiguration) throws(SettingErrors) {
-        guard let variable = environment.taken.first(where: { Self.directoryKeys.contains($0.key) }),
-            variable.convention != .dmq, !DirectoryFormat.exists(configuration, PosixFileSystem())
-        else { return }
-        let paths = defaultDirectory.map { [$0] } ?? SettingValues().logDirectoryPaths
-        let usual = try Self.configuration(configuration.settings, paths: paths)
-        guard DirectoryFormat.exists(usual, PosixFileSystem()) else { return }
-        throw SettingErrors(errors: [
-            .conflict(
-                "\(variable.name) names \(variable.value), which has no data, while "
-                    + "\(usual.directoryPaths.joined(separator: ",")) has; choose one with --data-dir or "
-                    + "DMQ_LOG_DIRS")
-        ])
     }
 
     /// The first listener is called PLAINTEXT, the others PLAINTEXT2 and so on.
@@ -151,23 +143,5 @@ struct ServerSettings {
 
     private static func read(_ path: String) throws -> [UInt8] {
         try SmallFile.read(path, maximumByteCount: SettingValues.maximumFileByteCount)
-    }
-
-    /// A path from where the program was started, without `.` and `..` at its beginning.
-    private static func absolute(_ path: String, from directory: String) -> String {
-        if path.hasPrefix("/") { return path }
-        var rest = path[...]
-        var base = directory
-        while true {
-            if rest.hasPrefix("./") {
-                rest = rest.dropFirst(2)
-            } else if rest.hasPrefix("../") {
-                rest = rest.dropFirst(3)
-                base = base.lastIndex(of: "/").map { String(base[..<$0]) } ?? base
-            } else {
-                break
-            }
-        }
-        return rest == "." || rest.isEmpty ? base : "\(base == "/" ? "" : base)/\(rest)"
     }
 }

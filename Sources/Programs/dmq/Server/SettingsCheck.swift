@@ -8,7 +8,7 @@ enum SettingsCheck {
     /// - Returns: the exit status, 1 where something is most likely a mistake.
     static func run(_ settings: ServerSettings) throws -> Int32 {
         let review = settings.review()
-        var errors = settings.environment.errors + review.errors
+        var errors = settings.errors + review.errors
         if errors.isEmpty {
             do throws(SettingErrors) {
                 _ = try NodeSecurity(review.values, try ListenerPlan(review.values))
@@ -24,7 +24,10 @@ enum SettingsCheck {
         for variable in settings.environment.taken {
             try output.line("environment: \(variable.key)=\(variable.shownValue) from \(variable.name)")
         }
-        for note in settings.notes + settings.environment.warnings { try output.line("note: \(note)") }
+        let places = settings.places.warnings(review.values.logDirectoryPaths.map(DataPlaces.absolute))
+        for note in settings.notes + settings.environment.warnings + places {
+            try output.line("note: \(note)")
+        }
         for warning in ignored { try output.line("note: \(warning)") }
         let isValid = errors.isEmpty && mistakes.isEmpty
         try output.line(

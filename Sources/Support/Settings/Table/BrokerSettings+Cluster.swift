@@ -29,6 +29,10 @@ extension BrokerSettings {
     public static let quorumLingerMilliseconds = BrokerSetting<Int>(
         "controller.quorum.append.linger.ms", default: 25, .atLeast(0), .milliseconds,
         meaning: "no effect; in Kafka, the time for which the quorum leader collects records for a sync")
+    public static let zooKeeperServers = BrokerSetting<String?>(
+        "zookeeper.connect", default: nil,
+        meaning: "no effect; a broker that has it and is alone reports in health that it has joined no others"
+    )
     public static let isolationFile = BrokerSetting<String?>(
         "dmq.isolation.file", default: nil,
         meaning: "for testing network partitions: a file with the IDs of nodes from which this"
@@ -146,6 +150,7 @@ extension BrokerSettings {
             quorumElectionMilliseconds.descriptor, quorumElectionBackoffMilliseconds.descriptor,
             quorumFetchMilliseconds.descriptor, quorumRequestMilliseconds.descriptor,
             quorumRetryMilliseconds.descriptor, quorumLingerMilliseconds.descriptor,
+            zooKeeperServers.descriptor,
             heartbeatMilliseconds.descriptor, sessionMilliseconds.descriptor,
             silenceMilliseconds.descriptor, probationMilliseconds.descriptor,
             registrationMilliseconds.descriptor, controlledShutdown.descriptor, initialFeatures.descriptor,

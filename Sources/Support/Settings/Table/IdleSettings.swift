@@ -7,6 +7,9 @@ enum IdleSettings {
         BrokerSettings.metadataIdleMilliseconds.descriptor.name: "an idle quorum writes no records",
         BrokerSettings.replicaFetchers.descriptor.name:
             "each lane fetches for its own partitions; dmq.lanes says how many",
+        BrokerSettings.zooKeeperServers.descriptor.name:
+            "dmq does not use ZooKeeper; several brokers form one cluster only if all have "
+            + "controller.quorum.voters=ID@HOST:PORT,...",
     ]
 
     /// Why a setting has no effect; nil if it has one.

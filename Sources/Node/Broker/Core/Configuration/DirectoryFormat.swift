@@ -64,7 +64,12 @@ public enum DirectoryFormat {
     public static func hasMetadata(
         _ configuration: BrokerConfiguration, _ fileSystem: any FileSystem
     ) -> Bool {
-        let log = LogLayout.path(metadataPath(configuration), "\(MetadataLog.partition)")
+        hasMetadata(metadataPath(configuration), fileSystem)
+    }
+
+    /// Whether the directory at `path` has a metadata log.
+    public static func hasMetadata(_ path: String, _ fileSystem: any FileSystem) -> Bool {
+        let log = LogLayout.path(path, "\(MetadataLog.partition)")
         return (try? fileSystem.attributes(of: log)) != nil
     }
 

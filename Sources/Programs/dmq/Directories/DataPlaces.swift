@@ -1,0 +1,152 @@
+import Broker
+import Settings
+import SystemIO
+
+/// Finds the data of a node whose settings name no log directory, and keeps a node from starting empty beside
+/// its data. docs/operating/containers.md lists the rules.
+struct DataPlaces {
+    /// The log directory of one of Kafka's images, and where its users mount a volume.
+    private struct ImagePlace {
+        let path: String
+        let mountPoints: [String]
+
+        init(_ path: String, or parents: String...) {
+            self.path = path
+            mountPoints = [path] + parents
+        }
+    }
+
+    private static let bitnami = ImagePlace("/bitnami/kafka/data", or: "/bitnami/kafka", "/bitnami")
+    private static let imagePlaces = [
+        ImagePlace("/var/lib/kafka/data", or: "/var/lib/kafka"), bitnami,
+        ImagePlace("/tmp/kraft-combined-logs"), ImagePlace("/tmp/kafka-logs"),
+    ]
+    private static let imageDirectory = "/var/lib/dmq"
+    private static let choice = "choose one with --data-dir or DMQ_LOG_DIRS"
+
+    /// `--default-data-dir`, or else the default of `log.dir`.
+    private let usual: String
+    /// The place that wins if several have data. It must not change between releases.
+    private let preferred: String
+    /// The places of Kafka's images that are in a volume.
+    private let volumes: [String]
+    private let mounts: MountTable?
+    private let isInImage = ImageVariables.isInImage
+
+    /// - Parameter isBitnami: whether the node has variables for Bitnami's image.
+    init(defaultDirectory: String?, isBitnami: Bool) {
+        usual = defaultDirectory ?? SettingValues().logDirectoryPaths[0]
+        preferred = isBitnami && ImageVariables.exists("/bitnami") ? Self.bitnami.path : usual
+        mounts = ImageVariables.isInImage || defaultDirectory != nil ? MountTable.current : nil
+        let points = mounts?.points ?? []
+        volumes = Self.imagePlaces.filter { $0.mountPoints.contains { points.contains($0) } }.map(\.path)
+    }
+
+    /// The log directory of a node whose settings name none.
+    func choose() throws(SettingError) -> String {
+        if Self.hasData(preferred) { return preferred }
+        let found = placesWithData()
+        if found.isEmpty {
+            return !isInImage || volumes.contains(preferred) ? preferred : volumes.first ?? unclutteredPlace()
+        }
+        // Outside the image, a log directory that the node was not given may belong to another broker.
+        if isInImage, found.count == 1 { return found[0] }
+        throw .conflict(
+            "\(Self.absolute(preferred)) has no data, but there is a log directory in "
+                + "\(found.joined(separator: " and in ")); \(Self.choice)")
+    }
+
+    /// The image's default directory is its working directory too. Start scripts leave files there, such as
+    /// `zookeeper.properties`, beside which no log directory may be formatted.
+    private func unclutteredPlace() -> String {
+        let name = SettingValues().logDirectoryPaths[0]
+        let all =
+            usual == Self.imageDirectory ? (try? PosixFileSystem().contents(ofDirectory: usual)) ?? [] : []
+        let others = all.filter { !$0.name.hasPrefix(".") && ![name, "lost+found"].contains($0.name) }
+        // The remains of a node must stop the start instead.
+        let hasRemains = others.contains { $0.kind == .directory || $0.name.hasPrefix("dmq") }
+        return others.isEmpty || hasRemains ? usual : "\(usual)/\(name)"
+    }
+
+    /// Refuses log directories that would hide data, and volumes that the node cannot write.
+    /// - Parameter variable: the variable that names `paths`, if one does.
+    func check(_ paths: [String], namedBy variable: SettingVariable?) throws(SettingError) {
+        // A variable that was meant for Kafka must not make a node with data start empty.
+        if let variable, variable.convention != .dmq, !paths.contains(where: Self.hasData),
+            let other = placesWithData().first
+        {
+            throw .conflict(
+                "\(variable.name) names \(variable.value), which has no data, while \(other) has; \(Self.choice)"
+            )
+        }
+        // With several directories, the node goes on without one that has failed.
+        guard isInImage, paths.count == 1 else { return }
+        var parts = paths[0].split(separator: "/")
+        var folder: String { "/" + parts.joined(separator: "/") }
+        while !parts.isEmpty, !ImageVariables.exists(folder) { parts.removeLast() }
+        guard !PosixFileSystem.isWritable(folder), let owner = PosixFileSystem.owner(of: folder) else {
+            return
+        }
+        throw .conflict(
+            "the container's user cannot write \(folder); unless that is mounted read-only, run the container "
+                + "as its owner, with user: \"\(owner.user):\(owner.group)\" in a compose file")
+    }
+
+    /// Sentences about unused volumes, unused data, and data outside all volumes.
+    func warnings(_ paths: [String]) -> [String] {
+        guard let mounts else { return [] }
+        let used = paths.joined(separator: ",")
+        let unused = volumes.filter { place in
+            let point = mounts.points(above: place).max { $0.count < $1.count } ?? place
+            return !paths.contains { mounts.points(above: $0).contains(point) }
+        }
+        var result = unused.map {
+            "the volume for \($0) is not used: the data is in \(used). To use it, stop the node, move its "
+                + "data there, and set log.dirs (KAFKA_LOG_DIRS) to \($0)"
+        }
+        guard isInImage else { return result }
+        for path in paths where mounts.points(above: path).isEmpty {
+            result.append(
+                "\(path) is in no volume, so its records are lost with the container; mount a volume there")
+        }
+        let own = paths.map { $0.split(separator: "/") }
+        for path in placesWithData() where !own.contains(path.split(separator: "/")) {
+            result.append("\(path) has the data of a node too, which is kept but not served")
+        }
+        return result
+    }
+
+    /// The log directories that another command or other variables would have used.
+    private func placesWithData() -> [String] {
+        let name = SettingValues().logDirectoryPaths[0]
+        var places = [usual, usual == name ? "." : "\(usual)/\(name)"]
+        if isInImage {
+            places += [Self.imageDirectory, "\(Self.imageDirectory)/\(name)"] + Self.imagePlaces.map(\.path)
+        }
+        return Set(places.map(Self.absolute)).sorted().filter(Self.hasData)
+    }
+
+    /// A directory that has lost `meta.properties` still counts.
+    private static func hasData(_ path: String) -> Bool {
+        DirectoryFormat.exists(path, PosixFileSystem())
+            || DirectoryFormat.hasMetadata(path, PosixFileSystem())
+    }
+
+    /// A path from where the program was started, without `.` and `..` at its beginning.
+    static func absolute(_ path: String) -> String {
+        if path.hasPrefix("/") { return path }
+        var rest = path[...]
+        var base = Machine.currentDirectory ?? "/"
+        while true {
+            if rest.hasPrefix("./") {
+                rest = rest.dropFirst(2)
+            } else if rest.hasPrefix("../") {
+                rest = rest.dropFirst(3)
+                base = base.lastIndex(of: "/").map { String(base[..<$0]) } ?? base
+            } else {
+                break
+            }
+        }
+        return rest == "." || rest.isEmpty ? base : "\(base == "/" ? "" : base)/\(rest)"
+    }
+}
