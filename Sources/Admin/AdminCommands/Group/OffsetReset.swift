@@ -16,12 +16,6 @@ struct OffsetReset {
         case shift = "shift-by"
     }
 
-    private struct Change {
-        let partition: TopicPartition
-        let from: Offset?
-        let to: Offset
-    }
-
     private let command: ParsedCommand
     private let client: Client
     private let output: Output
@@ -78,7 +72,7 @@ struct OffsetReset {
         }
         var unavailable = Unavailable()
         let found = try await ExistingPartitions(all, admin)
-        let changes = try await changes(found.existing, from: stored, &unavailable)
+        let changes = try await client.planReset(of: found.existing, to: target, from: stored, &unavailable)
         let executes = command.flag("execute") && !command.isDryRun
         var results: [TopicPartition: Result<Void, ClientError>] = [:]
         if executes && !changes.isEmpty {
@@ -119,27 +113,7 @@ struct OffsetReset {
         return partitions.inOrder()
     }
 
-    private func changes(
-        _ all: [TopicPartition], from stored: [TopicPartition: GroupOffset], _ unavailable: inout Unavailable
-    ) async throws -> [Change] {
-        let client = self.client
-        async let nexts = client.availableOffsets(all, .latest)
-        let first = unavailable.separateErrors(try await client.availableOffsets(all, .earliest))
-        let next = unavailable.separateErrors(try await nexts)
-        var timed: [TopicPartition: FoundOffset] = [:]
-        if let time = target.lookupTimestamp {
-            timed = unavailable.separateErrors(
-                try await client.availableOffsets(Array(next.keys), .timestamp(time)))
-        }
-        return all.compactMap { partition in
-            target.change(
-                committed: stored[partition]?.offset, start: first[partition]?.offset,
-                end: next[partition]?.offset, lookedUp: timed[partition]?.offset
-            ).map { Change(partition: partition, from: $0.from, to: $0.to) }
-        }
-    }
-
-    private func show(_ changes: [Change], _ isDone: Bool) throws {
+    private func show(_ changes: [PlannedOffset], _ isDone: Bool) throws {
         if command.flag("json") {
             for change in changes {
                 try output.json { json in
