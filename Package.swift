@@ -244,6 +244,12 @@ let layers: [[Target]] = [
                 "ObjectStore", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
             ]),
         library(
+            "KafkaTools",
+            [
+                "AdminCommands", "Base", "ClusterRules", "ClusterTools", "DMQClient", "KafkaProtocol",
+                "Names", "RecordFormat", "Security", "SystemIO", "TextFormats",
+            ]),
+        library(
             "AdminHTTP",
             [
                 "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
@@ -258,8 +264,8 @@ let layers: [[Target]] = [
             "dmq",
             [
                 "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools",
-                "CommandLineKit", "DMQClient", "KafkaProtocol", "Names", "RecordFormat", "Security",
-                "Settings", "SystemIO", "TextFormats", "Transport",
+                "CommandLineKit", "DMQClient", "KafkaProtocol", "KafkaTools", "Names", "RecordFormat",
+                "Security", "Settings", "SystemIO", "TextFormats", "Transport",
             ]),
         executable(
             "dmq-bench",

@@ -135,11 +135,17 @@ let moduleRules: [ModuleRule] = [
             "Transport",
         ], system: ["Synchronization"]),
     ModuleRule(
-        "dmq", level: 8,
+        "KafkaTools", level: 8,
+        [
+            "AdminCommands", "Base", "ClusterRules", "ClusterTools", "DMQClient", "KafkaProtocol", "Names",
+            "RecordFormat", "Security", "SystemIO", "TextFormats",
+        ]),
+    ModuleRule(
+        "dmq", level: 9,
         [
             "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools", "CommandLineKit",
-            "DMQClient", "KafkaProtocol", "Names", "RecordFormat", "Security", "Settings", "SystemIO",
-            "TextFormats", "Transport",
+            "DMQClient", "KafkaProtocol", "KafkaTools", "Names", "RecordFormat", "Security", "Settings",
+            "SystemIO", "TextFormats", "Transport",
         ],
         // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
         system: ["FoundationEssentials", "Synchronization"]),

@@ -2,27 +2,30 @@ import Base
 import SystemIO
 
 /// Catches Ctrl-C and SIGTERM, so that a command can end in order. A second signal ends it at once.
-final class StopRequest: Sendable {
-    private let requested = Locked(false)
+package final class StopRequest: Sendable {
+    private let requested = Locked<String?>(nil)
     private let ended = Locked(false)
     private let threads = WorkerThreads(limit: 1, name: "dmq-signals")
 
     /// - Parameter stop: called on another thread when the signal comes.
-    init(_ stop: @escaping @Sendable () -> Void) throws {
+    package init(_ stop: @escaping @Sendable () -> Void) throws {
         let signals = try StopSignals.catchAll()
         let (requested, ended) = (requested, ended)
         _ = try threads.submit {
-            _ = signals.wait()
+            let signal = signals.wait()
             if ended.withLock({ $0 }) { return }
-            requested.withLock { $0 = true }
+            requested.withLock { $0 = signal }
             stop()
         }
     }
 
-    var isRequested: Bool { requested.withLock { $0 } }
+    /// The name of the signal that has come.
+    package var signal: String? { requested.withLock { $0 } }
+
+    var isRequested: Bool { signal != nil }
 
     /// Stops waiting for signals. Must be called once.
-    func end() {
+    package func end() {
         ended.withLock { $0 = true }
         // Ends the wait, unless a signal has done so.
         if !isRequested { StopSignals.raise() }

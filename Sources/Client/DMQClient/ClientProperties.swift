@@ -25,6 +25,9 @@ public struct ClientProperties: Sendable {
 
     public init() {}
 
+    /// Takes properties that were read elsewhere; those that dmq does not use are ignored.
+    package init(_ values: [String: String]) { self.values = values }
+
     /// Reads a file; settings in it that dmq does not use are ignored.
     public mutating func read(file path: String) throws(ClientError) {
         let bytes: [UInt8]

@@ -1,7 +1,9 @@
 import Base
+import KafkaTools
 import SystemIO
 
 CrashReport.install(Logger(component: "dmq", sink: StandardErrorLog()))
+if let status = await KafkaTool.run(commandLine: CommandLine.arguments) { ProcessExit.end(status: status) }
 let arguments = Array(CommandLine.arguments.dropFirst())
 if ProcessEnvironment.value("DMQ_VALGRIND") != nil {
     // libdispatch takes the main thread over while it awaits, in a way that valgrind does not survive.

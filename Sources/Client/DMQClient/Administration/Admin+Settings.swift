@@ -33,14 +33,21 @@ extension Admin {
         }
     }
 
+    /// All settings of a resource, each with the values that it overrides.
+    package func describeSettingsWithSynonyms(
+        of resource: ConfigResource
+    ) async throws(ClientError) -> [ConfigEntry] {
+        try await describe(resource, nil, false, synonyms: true)
+    }
+
     private func describe(
-        _ resource: ConfigResource, _ names: [String]?, _ documentation: Bool
+        _ resource: ConfigResource, _ names: [String]?, _ documentation: Bool, synonyms: Bool = false
     ) async throws(ClientError) -> [ConfigEntry] {
         let request = DescribeConfigsRequest(
             resources: [
                 DescribeConfigsRequest.DescribeConfigsResource(
                     resourceType: resource.kind, resourceName: resource.name, configurationKeys: names)
-            ], includeSynonyms: false, includeDocumentation: documentation)
+            ], includeSynonyms: synonyms, includeDocumentation: documentation)
         let oldest: Int16 = documentation ? 3 : 1
         let versions = oldest...DescribeConfigsRequest.versions.upperBound
         return try await ask(
@@ -241,6 +248,9 @@ extension ConfigEntry {
         source = Self.name(entry.configSource, Self.sources)
         type = Self.name(entry.configType, Self.types)
         documentation = entry.documentation
+        synonyms = entry.synonyms.map {
+            Synonym(name: $0.name, value: $0.value, source: Self.name($0.source, Self.sources))
+        }
     }
 
     private static func name(_ number: Int8, _ names: [String]) -> String {

@@ -40,6 +40,13 @@ public struct Admin: Sendable {
         return max(span.milliseconds - Int64((monotonicTime - span.start) / 1_000_000), 1)
     }
 
+    /// Fails calls whose broker cannot be connected to for this time.
+    package func connecting(forMilliseconds milliseconds: Int64) -> Admin {
+        var copy = self
+        copy.ownLimits.connectMilliseconds = milliseconds
+        return copy
+    }
+
     func limited(_ limits: CallLimits) -> Admin {
         var copy = self
         copy.ownLimits = limits

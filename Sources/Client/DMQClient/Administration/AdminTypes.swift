@@ -100,6 +100,15 @@ public struct ConfigEntry: Hashable, Sendable {
     /// Kafka's name for the type; `UNKNOWN` if the broker is too old to send it.
     public let type: String
     public let documentation: String?
+    /// The values at all levels, the effective one first. Only `describeSettingsWithSynonyms` fills it.
+    package let synonyms: [Synonym]
+
+    /// The value of a setting at one level, where it may have another name.
+    package struct Synonym: Hashable, Sendable {
+        package let name: String
+        package let value: String?
+        package let source: String
+    }
 }
 
 /// A change of a setting.

@@ -248,7 +248,7 @@ extension GroupConsumer: RecordSource {
         return nil
     }
 
-    func noteHandled() { state.withLock { $0.current = nil } }
+    package func noteHandled() { state.withLock { $0.current = nil } }
 
     func readyRecord() -> ConsumerRecord? {
         let now = now
