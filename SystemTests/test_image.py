@@ -37,6 +37,11 @@ RUNNING = "Transitioning from RECOVERY to RUNNING"
 STARTS = {
     "apache": (KRAFT, "/etc/kafka/docker/run", RUNNING),
     "confluent": (KRAFT, f"{EDITS}; {CONFLUENT}/run", RUNNING),
+    "exports": (
+        KRAFT,
+        f"echo export CLUSTER_ID=mine >>{CONFLUENT}/bash-config; {CONFLUENT}/run KAFKA_NUM_PARTITIONS=2",
+        "dmq node 1, cluster mine",
+    ),
     "steps": (KRAFT, f"{EDITS}; {STEPS}", "Kafka Server started"),
     "zookeeper": (ZOOKEEPER, f"{OWN_ZOOKEEPER} {STEPS}", "[KafkaServer id=1] started"),
     "bitnami": (KRAFT, "/opt/bitnami/scripts/kafka/setup.sh; /entrypoint.sh /run.sh", RUNNING),

@@ -64,7 +64,8 @@ struct DataPlaces {
             usual == Self.imageDirectory ? (try? PosixFileSystem().contents(ofDirectory: usual)) ?? [] : []
         let others = all.filter { !$0.name.hasPrefix(".") && ![name, "lost+found"].contains($0.name) }
         // The remains of a node must stop the start instead.
-        let hasRemains = others.contains { $0.kind == .directory || $0.name.hasPrefix("dmq") }
+        let hasRemains =
+            others.contains { $0.kind == .directory } || all.contains { $0.name.hasPrefix(".dmq") }
         return others.isEmpty || hasRemains ? usual : "\(usual)/\(name)"
     }
 
