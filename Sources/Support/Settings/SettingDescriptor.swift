@@ -28,6 +28,14 @@ public struct SettingSynonym: Sendable, Equatable {
         if number < 0 { return "-1" }
         return String(number.multipliedSaturated(by: conversion.rawValue))
     }
+
+    /// The reverse of `converted`; nil if the value is no whole number of minutes or hours in 32 bits.
+    func inOwnUnit(_ text: String) -> String? {
+        guard conversion != .none, let number = Int64(trimmed(text)) else { return text }
+        if number < 0 { return "-1" }
+        guard number.isMultiple(of: conversion.rawValue) else { return nil }
+        return Int32(exactly: number / conversion.rawValue).map { String($0) }
+    }
 }
 
 /// The description of a setting: name, type, bounds, default and meaning.

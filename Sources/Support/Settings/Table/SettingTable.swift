@@ -15,6 +15,8 @@ public enum SettingTable {
 
     public static let topicSettings = TopicSettings.all
     public static let brokerSettings = BrokerSettings.families.flatMap(\.settings)
+    /// The broker settings that several keys can set.
+    static let withSynonyms = brokerSettings.filter { $0.synonyms.count > 1 }
 
     private static let topicByName = byName(topicSettings)
     private static let brokerByName = byName(brokerSettings)

@@ -23,10 +23,14 @@ public struct SettingReport: Sendable {
     public var isSensitive: Bool { descriptor.isSensitive }
     public var isDefault: Bool { source == .defaults }
 
-    init(_ descriptor: SettingDescriptor, value: String?, isReadOnly: Bool, synonyms: [Synonym]) {
+    /// - Parameter source: nil for the source of the first synonym.
+    init(
+        _ descriptor: SettingDescriptor, value: String?, source: SettingSource? = nil, isReadOnly: Bool,
+        synonyms: [Synonym]
+    ) {
         self.descriptor = descriptor
         self.value = descriptor.isSensitive ? nil : value
-        source = synonyms.first?.source ?? .defaults
+        self.source = source ?? synonyms.first?.source ?? .defaults
         self.isReadOnly = isReadOnly
         self.synonyms = synonyms
     }
@@ -57,10 +61,24 @@ extension SettingValues {
         }
     }
 
+    /// A key that another one overrides reports the effective value in its own unit. If that is no whole
+    /// number, the key is reported as not set.
     private func report(_ descriptor: SettingDescriptor) -> SettingReport {
-        SettingReport(
-            descriptor, value: text(descriptor.name), isReadOnly: descriptor.updateMode == .readOnly,
-            synonyms: places(of: descriptor))
+        let name = descriptor.name
+        // An older name, such as `log.dir`, does not list the key that overrides it.
+        let family =
+            SettingTable.withSynonyms.first { $0.synonyms.contains { $0.name == name } && isSet(named: name) }
+            ?? descriptor
+        let places = places(of: family)
+        var value = text(name)
+        if value != nil, let effective = places.first, effective.name != name, let text = effective.value,
+            let given = family.synonyms.first(where: { $0.name == effective.name })
+        {
+            value = family.synonyms.first { $0.name == name }?.inOwnUnit(given.converted(text))
+        }
+        return SettingReport(
+            descriptor, value: value, source: value == nil ? .defaults : nil,
+            isReadOnly: descriptor.updateMode == .readOnly, synonyms: places)
     }
 
     /// The values of the setting and its synonyms in all layers, highest precedence first.
