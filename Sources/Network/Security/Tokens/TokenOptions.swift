@@ -16,7 +16,7 @@ public struct TokenOptions: Sendable {
     public init() {}
 
     /// A token itself, as Strimzi's OAuth library for Kafka calls it.
-    private static let tokenOption = "oauth.access.token"
+    static let tokenOption = "oauth.access.token"
     /// Kafka's for tokens without a signature.
     private static let unsecuredOption = "unsecuredLoginStringClaim_sub"
 
@@ -29,7 +29,10 @@ public struct TokenOptions: Sendable {
             case .web(let url):
                 guard let clientID = clientID ?? login["clientId"],
                     let clientSecret = clientSecret ?? login["clientSecret"]
-                else { throw TokenError("clientId and clientSecret are missing") }
+                else {
+                    throw TokenError(
+                        StrimziOptions.explaining("clientId and clientSecret are missing", login))
+                }
                 var endpoint = TokenSource.Endpoint(
                     url: url, clientID: clientID, clientSecret: clientSecret, scope: scope ?? login["scope"])
                 endpoint.isEscaped = isEscaped
@@ -39,7 +42,7 @@ public struct TokenOptions: Sendable {
             }
         }
         if let user = login[Self.unsecuredOption], !user.isEmpty { return .unsecured(user: user) }
-        throw TokenError("sasl.oauthbearer.token.endpoint.url is missing")
+        throw TokenError(StrimziOptions.explaining("sasl.oauthbearer.token.endpoint.url is missing", login))
     }
 }
 

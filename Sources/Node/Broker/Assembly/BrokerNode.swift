@@ -99,6 +99,7 @@ public final class BrokerNode: @unchecked Sendable {
         resolver = platform.resolver
         assembly = try NodeAssembly(configuration, on: platform, services: services, logger: logger)
         Self.checkReplicaSelector(configuration, logger)
+        Self.checkLoginOptions(configuration, logger)
         listeners = try Self.bindListeners(of: assembly, group, http, logger)
         cleaner = Self.makeCleaner(for: assembly, timeSource, logger)
         assembly.settings.cleaner = cleaner
@@ -111,6 +112,13 @@ public final class BrokerNode: @unchecked Sendable {
         logger.named("broker").log(
             .warn, "replica.selector.class not known, consumers read from the leader",
             [LogField("class", name)])
+    }
+
+    private static func checkLoginOptions(_ configuration: BrokerConfiguration, _ logger: Logger) {
+        for (name, advice) in configuration.security.unusedOptions.sorted(by: { $0.key < $1.key }) {
+            logger.named("broker").log(
+                .warn, "login options are ignored", [LogField("setting", name), LogField("hint", advice)])
+        }
     }
 
     private static func makeQueue(

@@ -43,9 +43,9 @@ public struct UnservedKey: Sendable {
 
     /// Finds the entry for a key. An exact match takes precedence, then the longest matching prefix.
     static func matching(_ name: String, _ scope: SettingScope) -> UnservedKey? {
-        // Kafka also accepts the keys in `guards` per listener, or per mechanism of a listener.
+        // Kafka also accepts these keys per listener, or per mechanism of a listener.
         if name.hasPrefix(ListenerSetting.prefix),
-            let key = guards.first(where: { $0.scope == scope && name.hasSuffix("." + $0.name) })
+            let key = ofListeners.first(where: { $0.scope == scope && name.hasSuffix("." + $0.name) })
         {
             return key
         }
@@ -62,11 +62,15 @@ public struct UnservedKey: Sendable {
     /// All unserved keys, in the order of docs/reference/configuration.md.
     public static let all: [UnservedKey] = guards + machine + security + plugins + past + elsewhere + ofTopics
 
+    private static let ofListeners = guards + security.filter { $0.name.hasSuffix(".class") }
+
     /// Keys that restrict access. Kafka's built-in classes are accepted, because dmq behaves as they do.
     private static let guards = [
         guarding(
             "principal.builder.class", unless: ["authenticator.DefaultKafkaPrincipalBuilder"],
-            "principals are the names of users, or follow ssl.principal.mapping.rules"),
+            "principals are the names of users; remove the key, and use "
+                + "sasl.oauthbearer.sub.claim.name for tokens or ssl.principal.mapping.rules for "
+                + "certificates"),
         guarding(
             "sasl.server.callback.handler.class",
             unless: [
@@ -75,19 +79,31 @@ public struct UnservedKey: Sendable {
                 "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
                 "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
                 "authenticator.SaslServerCallbackHandler",
-            ], "logins are checked with SCRAM credentials, the users of PLAIN or the issuer's keys"),
+            ],
+            "checks logins itself; remove the key, and use sasl.oauthbearer.jwks.endpoint.url for "
+                + "OAUTHBEARER, dmq user add for SCRAM, or user_NAME options in sasl.jaas.config for "
+                + "PLAIN"),
         guarding(
             "sasl.oauthbearer.jwt.validator.class",
             unless: ["oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"],
-            "tokens are checked for their signature, times, audience and issuer only"),
+            "tokens are checked for their signature, times, audience and issuer only; remove the "
+                + "key, and use sasl.oauthbearer.jwks.endpoint.url, sasl.oauthbearer.expected.audience "
+                + "and sasl.oauthbearer.expected.issuer"),
         guarding(
             "ssl.engine.factory.class", unless: ["ssl.DefaultSslEngineFactory"],
-            "certificates are checked with the truststore only"),
+            "certificates are checked with the truststore only; remove the key, and use "
+                + "ssl.keystore.location and ssl.truststore.location"),
         UnservedKey(
             "ssl.trustmanager.algorithm", .guarding(unless: ["", "PKIX", "SunPKIX", "SunX509", "X509"]),
-            "OpenSSL checks certificates with the truststore only"),
-        guarding("create.topic.policy.class.name", "only access control lists limit new topics"),
-        guarding("alter.config.policy.class.name", "only access control lists limit changes of settings"),
+            "OpenSSL checks certificates with the truststore only; remove the key, and use "
+                + "ssl.truststore.location"),
+        guarding(
+            "create.topic.policy.class.name",
+            "only access control lists limit new topics; remove the key, and use dmq acl add"),
+        guarding(
+            "alter.config.policy.class.name",
+            "only access control lists limit changes of settings; remove the key, and use dmq acl "
+                + "add"),
     ]
 
     /// - Parameter classes: the accepted class names, relative to org.apache.kafka.common.security.
@@ -145,12 +161,22 @@ public struct UnservedKey: Sendable {
         UnservedKey(
             "sasl.jaas.config", .ignored,
             "a node has one for each listener: listener.name.NAME.MECHANISM.sasl.jaas.config"),
-        UnservedKey("sasl.kerberos.*", .ignored, "there is no Kerberos"),
+        UnservedKey("sasl.kerberos.*", .ignored, "there is no Kerberos; use SCRAM or OAUTHBEARER"),
         UnservedKey("sasl.oauthbearer.jwt.*", .ignored, "dmq runs no Java classes"),
         UnservedKey(
             "sasl.oauthbearer.assertion.*", .ignored, "nodes get tokens with clientId and clientSecret"),
         UnservedKey("sasl.oauthbearer.client.credentials.*", .ignored, tokenOptions),
         UnservedKey("sasl.oauthbearer.scope", .ignored, tokenOptions),
+        UnservedKey(
+            "sasl.login.callback.handler.class", .ignored,
+            "nodes get their tokens from sasl.oauthbearer.token.endpoint.url"),
+        UnservedKey(
+            "oauth.*", .ignored,
+            "it belongs to Strimzi; use sasl.oauthbearer.jwks.endpoint.url and the other "
+                + "sasl.oauthbearer settings"),
+        UnservedKey(
+            "strimzi.authorization.*", .ignored,
+            "permissions come from access control lists only; see dmq acl add"),
         UnservedKey("sasl.login.*", .ignored, "logins need no such setting"),
         UnservedKey("sasl.client.callback.handler.class", .ignored, "dmq runs no Java classes"),
         UnservedKey("password.encoder.*", .ignored, "dmq keeps no passwords"),
@@ -158,13 +184,14 @@ public struct UnservedKey: Sendable {
             "listener.name.*", .ignored, "the key cannot be set per listener, or has no effect in dmq"),
     ]
 
-    private static let java = "dmq runs no Java classes; remove the key"
     private static let plugins = [
-        UnservedKey("client.quota.callback.class", .refusedUnless([""]), java),
+        UnservedKey(
+            "client.quota.callback.class", .refusedUnless([""]),
+            "dmq runs no Java classes; remove the key, and use dmq quota set"),
         UnservedKey(
             "config.providers", .refusedUnless([""]), "variables are not expanded; write the values out"),
         UnservedKey("config.providers.*", .ignored, "variables are not expanded"),
-        UnservedKey("metric.reporters", .ignored, "dmq runs no Java classes"),
+        UnservedKey("metric.reporters", .ignored, "dmq runs no Java classes; scrape /metrics"),
         UnservedKey("metrics.*", .ignored, "dmq has its own metrics"),
         UnservedKey("auto.include.jmx.reporter", .ignored, "there is no Java virtual machine"),
         UnservedKey("kafka.metrics.*", .ignored, "dmq has its own metrics"),

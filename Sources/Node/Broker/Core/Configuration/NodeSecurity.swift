@@ -18,6 +18,8 @@ public struct NodeSecurity: Sendable {
     /// How long the answer to a failed login waits.
     let failureMilliseconds: Int64
     let tls: NodeTLS
+    /// Advice about JAAS options that have no effect, by the name of their setting.
+    let unusedOptions: [String: String]
     /// For connections to controllers; nil for plain text.
     public var controllerTLS: TLSKeys? { tls.controllers }
 
@@ -59,6 +61,7 @@ public struct NodeSecurity: Sendable {
         var tlsReader = NodeTLSReader(settings: settings)
         tlsReader.read(plan, controllerName: controllerName)
         tls = tlsReader.result
+        unusedOptions = reader.unusedOptions
         let errors = reader.errors + tlsReader.errors
         if !errors.isEmpty { throw SettingErrors(errors: errors) }
     }
@@ -74,6 +77,7 @@ public struct NodeSecurity: Sendable {
 struct NodeSecurityReader {
     let settings: SettingValues
     var errors: [SettingError] = []
+    var unusedOptions: [String: String] = [:]
 
     private static let served = SaslMechanism.allCases.map(\.name).joined(separator: ", ")
 
@@ -98,7 +102,12 @@ struct NodeSecurityReader {
         var users: NameDictionary<String> = [:]
         if mechanisms.contains(.plain) {
             users = configuration(name, .plain)?.users ?? [:]
-            if users.isEmpty, errors.isEmpty {
+            if users.isEmpty, unusedOptions[Self.setting(name, .plain)] != nil {
+                errors.append(
+                    .conflict(
+                        "listener \(name) has Strimzi's OAuth over PLAIN, which is not served; use the"
+                            + " mechanism OAUTHBEARER with \(BrokerSettings.tokenKeys.name), or SCRAM"))
+            } else if users.isEmpty, errors.isEmpty {
                 errors.append(
                     .conflict(
                         "listener \(name) has the SASL mechanism PLAIN and no users for it; set"
@@ -148,7 +157,9 @@ struct NodeSecurityReader {
             return nil
         }
         do throws(JAASError) {
-            return try JAASConfiguration(parsing: text)
+            let found = try JAASConfiguration(parsing: text)
+            unusedOptions[Self.setting(listener, mechanism)] = StrimziOptions.advice(for: found.options)
+            return found
         } catch {
             errors.append(.conflict("\(Self.setting(listener, mechanism)) cannot be read: \(error)"))
             return nil

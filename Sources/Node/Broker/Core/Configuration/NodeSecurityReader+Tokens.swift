@@ -18,10 +18,10 @@ extension NodeSecurityReader {
                 return unsecuredTokens(options)
             }
             if isRequired, errors.isEmpty {
-                errors.append(
-                    .conflict(
-                        "listener \(listener) has the SASL mechanism OAUTHBEARER and no keys to check tokens"
-                            + " with; set \(BrokerSettings.tokenKeys.name) to the issuer's key set"))
+                let text =
+                    "listener \(listener) has the SASL mechanism OAUTHBEARER and no keys to check tokens"
+                    + " with; set \(BrokerSettings.tokenKeys.name) to the issuer's key set"
+                errors.append(.conflict(StrimziOptions.explaining(text, options)))
             }
             return nil
         }
