@@ -2,11 +2,13 @@
 
 import pytest
 
+from commands import dmq
 from damaged_logs import damaged_node
-from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
+from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, SECURED, listener
 from mirror_sites import Site, mirrored
 from queue_commands import SMALL, Queue
 from queue_jobs import Jobs
+from rest_client import Rest, basic
 from scripts.waiting import eventually
 
 
@@ -91,3 +93,14 @@ def test_pages_stay_true_while_three_brokers_fail_in_turn(system):
 @pytest.mark.seconds(8)
 def test_a_scrub_is_started_and_its_damage_is_shown(system):
     system.script("console_scrub.py", damaged_node(system).addresses[1], system.folder)
+
+
+@pytest.mark.seconds(10)
+def test_a_user_with_few_rights_meets_no_error_and_is_offered_only_what_works(system):
+    address = system.broker(SECURED).address
+    admin = f"-b {address} -X sasl.mechanism=PLAIN -X sasl.username=admin -X sasl.password=secret"
+    for line in ("produce orders", "consume orders -g readers -n 1", "queue create jobs"):
+        dmq(system, f"{line} {admin}", b"first order\n")
+    system.script("console_rights.py", address, system.dmq, *admin.split())
+    found = Rest(address, basic("bob")).get("permissions?name=readers")
+    assert (found["topic"], sorted(found["group"])) == ([], ["Describe", "Read"])

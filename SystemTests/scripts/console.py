@@ -375,8 +375,8 @@ def login(address):
                 person.sees("User or password are wrong.")
         person.sees("shown")
         assert not browser.run("document.body.innerText.includes('hidden')")
-        browser.run("location.hash = '#/'")
-        person.sees("User:alice lacks the permission Describe on the cluster.")
+        browser.run("location.hash = '#/brokers'")
+        person.sees("This page needs the permission Describe on the cluster.")
         kept = browser.run("JSON.stringify([localStorage, sessionStorage, document.cookie, location.href])")
         assert "ssword" not in kept and base64.b64encode("alice:pässword".encode()).decode() not in kept, kept
         assert browser.faults == [], browser.faults

@@ -14,7 +14,7 @@ enum EndpointTable {
         BalanceEndpoints.all, MirrorEndpoints.all, HistoryEndpoints.all, UserEndpoints.all,
         AccessControlEndpoints.all,
         QuotaEndpoints.all, TransactionEndpoints.all, TopicGroupEndpoints.all, KeyedWriteEndpoints.all,
-        LoginEndpoints.all, QueueEndpoints.all,
+        LoginEndpoints.all, PermissionEndpoints.all, QueueEndpoints.all,
     ]
 
     /// The endpoint of a request, and the values of the parameters in its path.

@@ -18,6 +18,9 @@ static const unsigned char app_js[] = {
 static const unsigned char api_js[] = {
 #embed "Pages/api.js"
 };
+static const unsigned char permissions_js[] = {
+#embed "Pages/permissions.js"
+};
 static const unsigned char elements_js[] = {
 #embed "Pages/elements.js"
 };
@@ -111,6 +114,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("icon.svg", icon_svg),
     PAGE("app.js", app_js),
     PAGE("api.js", api_js),
+    PAGE("permissions.js", permissions_js),
     PAGE("elements.js", elements_js),
     PAGE("text.js", text_js),
     PAGE("bytes.js", bytes_js),

@@ -24,7 +24,7 @@ const ruleText = (acl) => `${acl.permission} ${acl.principal} ${acl.operation} o
     + `from ${acl.host === '*' ? 'any host' : acl.host}`;
 
 export const aclsPage = (view) => listPage(view, {
-    title: 'ACLs', path: '/api/v1/acls', sortedBy: 0,
+    title: 'ACLs', path: '/api/v1/acls', sortedBy: 0, changesNeed: 'Alter',
     description: 'Who may do what. Deny wins over Allow, and super users are not checked.',
     empty: 'There are no ACLs.',
     rows: (answer) => answer.acls, name: ruleText,

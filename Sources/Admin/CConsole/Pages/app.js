@@ -9,6 +9,7 @@ import { data, dialog, field, h, refusal, show, tablePages } from './elements.js
 import { groupPage, groupsPage } from './groups.js';
 import { icon } from './icons.js';
 import { overviewPage } from './overview.js';
+import { missingPermission, permissionsOn } from './permissions.js';
 import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
 import { scrubPage } from './scrub.js';
@@ -16,25 +17,27 @@ import { topicPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
 import { usersPage } from './users.js';
 
+// `needs` is the operation on the cluster without which a page has nothing to show.
 const pages = [
-    { path: '', name: 'Overview', key: 'o', run: overviewPage },
+    { path: '', name: 'Overview', key: 'o', needs: 'Describe', run: overviewPage },
     { path: 'topics', name: 'Topics', key: 't', run: topicsPage, one: topicPage },
     { path: 'groups', name: 'Consumer groups', key: 'g', run: groupsPage, one: groupPage },
     { path: 'queues', name: 'Queues', key: 'e', run: queuesPage, one: queuePage },
     { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
-    { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage, section: 'Cluster' },
-    { path: 'balance', name: 'Balance', key: 'l', run: balancePage },
-    { path: 'scrub', name: 'Scrub', key: 's', run: scrubPage },
-    { path: 'mirrors', name: 'Mirrors', key: 'm', run: mirrorsPage },
-    { path: 'rejections', name: 'Rejections', key: 'r', run: rejectionsPage },
-    { path: 'users', name: 'Users', key: 'u', run: usersPage, section: 'Access' },
-    { path: 'acls', name: 'ACLs', key: 'a', run: aclsPage },
-    { path: 'quotas', name: 'Quotas', key: 'q', run: quotasPage },
+    { path: 'brokers', name: 'Brokers', key: 'b', needs: 'Describe', run: brokersPage, one: brokerPage,
+        section: 'Cluster' },
+    { path: 'balance', name: 'Balance', key: 'l', needs: 'Describe', run: balancePage },
+    { path: 'scrub', name: 'Scrub', key: 's', needs: 'Describe', run: scrubPage },
+    { path: 'mirrors', name: 'Mirrors', key: 'm', needs: 'Describe', run: mirrorsPage },
+    { path: 'rejections', name: 'Rejections', key: 'r', needs: 'Describe', run: rejectionsPage },
+    { path: 'users', name: 'Users', key: 'u', needs: 'Describe', run: usersPage, section: 'Access' },
+    { path: 'acls', name: 'ACLs', key: 'a', needs: 'Describe', run: aclsPage },
+    { path: 'quotas', name: 'Quotas', key: 'q', needs: 'DescribeConfigs', run: quotasPage, section: 'Access' },
 ];
 const main = document.getElementById('content');
 
-/* What a page gets: a place for its elements, its parameters, and repeated requests that pause while the page
-   is hidden. */
+/* What a page gets: a place for its elements, its parameters, the user's permissions (`may`), and repeated requests
+   that pause while the page is hidden. */
 class View {
     #leaving = new AbortController();
     #tasks = [];
@@ -87,8 +90,20 @@ class View {
 }
 
 let view = null;
+// The pages that the user may see.
+let offered = [];
 
-function open() {
+function showNavigation(page) {
+    const beginsSection = (one) => one.section && offered.find((other) => other.section === one.section) === one;
+    show(document.getElementById('navigation'), offered.map((one) => [beginsSection(one) && h('span', one.section),
+        h('a', { href: `#/${one.path}`, 'data-path': one.path, 'aria-current': one === page && 'page' },
+            icon(one.path || 'overview'), one.name)]));
+    // On narrow screens the navigation is one row that scrolls.
+    const current = document.querySelector('#navigation [aria-current]');
+    if (current) current.parentNode.scrollLeft = current.offsetLeft - (innerWidth - current.offsetWidth) / 2;
+}
+
+async function open() {
     const [path, search] = location.hash.replace(/^#\/?/, '').split('?');
     let parts;
     try {
@@ -98,17 +113,19 @@ function open() {
     }
     view?.leave();
     tablePages.clear();
-    const page = pages.find((page) => page.path === parts[0]) ?? pages[0];
-    view = new View(parts.slice(1), new URLSearchParams(search));
-    view.title(page.name);
+    const opened = new View(parts.slice(1), new URLSearchParams(search));
+    view = opened;
     main.replaceChildren(view.element);
-    for (const entry of document.querySelectorAll('#navigation a')) {
-        if (entry.dataset.path === page.path) entry.setAttribute('aria-current', 'page');
-        else entry.removeAttribute('aria-current');
+    const may = await permissionsOn(parts[1], view.signal);
+    if (view !== opened) return;
+    Object.assign(view, { may, user: session.user() });
+    offered = pages.filter((page) => !page.needs || may(page.needs));
+    const page = pages.find((page) => page.path && page.path === parts[0]) ?? offered[0];
+    view.title(page.name);
+    showNavigation(page);
+    if (!offered.includes(page)) {
+        return view.element.append(h('div.title', h('h1', page.name)), missingPermission(page.needs));
     }
-    // On narrow screens the navigation is one row that scrolls.
-    const current = document.querySelector('#navigation [aria-current]');
-    current.parentNode.scrollLeft = current.offsetLeft - (innerWidth - current.offsetWidth) / 2;
     (parts[1] && page.one ? page.one : page.run)(view);
 }
 
@@ -149,6 +166,8 @@ function logIn(failure) {
             }
             close();
             showTools();
+            // After a session has expired, somebody else may sign in.
+            if (view.may && (token.value || view.user !== session.user())) open();
         };
         token.oninput = () => { name.required = !token.value; };
         return h('form.fields', { onsubmit: submit },
@@ -168,8 +187,8 @@ function logOut() {
 
 // MARK: Keyboard
 
-const keys = [
-    ...pages.map((page) => [`g ${page.key}`, `${page.name}`]),
+const keys = () => [
+    ...offered.map((page) => [`g ${page.key}`, `${page.name}`]),
     ['/', 'Search or filter on this page'],
     ['← →', 'Read the values of a chart that has the focus'],
     ['d', 'Change between the themes'],
@@ -178,7 +197,7 @@ const keys = [
 ];
 
 const showKeys = () => dialog('Keyboard', (close) => [
-    h('dl.keys', keys.map(([name, meaning]) =>
+    h('dl.keys', keys().map(([name, meaning]) =>
         [h('dt', name.split(' ').map((key) => [h('kbd', key), ' '])), h('dd', meaning)])),
     h('p.quiet', 'Tab moves between links and controls, Enter opens them. Tables can be sorted by the buttons in '
         + 'their headings.'),
@@ -190,7 +209,7 @@ let isGoing = false;
 function pressed(event) {
     const isTyping = event.target.closest?.('input, textarea, select, dialog');
     if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
-    const page = isGoing && pages.find((page) => page.key === event.key);
+    const page = isGoing && offered.find((page) => page.key === event.key);
     isGoing = event.key === 'g' && !isGoing;
     if (page) location.hash = `#/${page.path}`;
     else if (event.key === '?') showKeys();
@@ -212,8 +231,6 @@ function showTools() {
         h('button.plain', { type: 'button', onclick: showKeys }, icon('keyboard'), h('span', 'Keyboard')));
 }
 
-show(document.getElementById('navigation'), pages.map((page) => [page.section && h('span', page.section),
-    h('a', { href: `#/${page.path}`, 'data-path': page.path }, icon(page.path || 'overview'), page.name)]));
 document.querySelector('.skip').onclick = (event) => {
     // The address is that of the page.
     event.preventDefault();

@@ -28,10 +28,10 @@ export function balancePage(view) {
             type: 'button', disabled: isDisabled, onclick: async () => { if (await ask(status)) refresh(); },
         }, name);
         // Each button keeps its place, so that the focus stays on it when the state changes.
-        show(actions,
+        show(actions, view.may('Alter') && [
             status.state === 'paused' ? button('Resume', resume) : button('Pause', pause),
             button('Cancel copies', cancel, status.runningCount === 0),
-            button('Balance now', () => start(false)), button('Even out load', () => start(true)));
+            button('Balance now', () => start(false)), button('Even out load', () => start(true))]);
         showStatus(content, status);
     });
 }

@@ -62,13 +62,13 @@ export function brokersPage(view) {
                     ` / ${place.partition}`] },
                 { name: 'Leader', cell: (place) => place.leader < 0 ? tag('none', 'error') : place.leader },
                 { name: 'Replicas', cell: (place) => replicas(place) },
-                { name: 'Actions', className: 'row-actions', cell: (place) => [
+                view.may('Alter') && { name: 'Actions', className: 'row-actions', cell: (place) => [
                     h('button', { type: 'button', 'aria-label': `Reassign: ${place.topic} / ${place.partition}`,
                         onclick: () => reassign(place, online, refresh) }, 'Reassign'),
                     canElect(place)
                         && h('button', { type: 'button', 'aria-label': `Elect a leader: ${place.topic} / ${place.partition}`,
                             onclick: () => elect(place, refresh) }, 'Elect a leader')] },
-            ], state.partitions.sort((one, other) => urgency(other) - urgency(one)), {
+            ].filter(Boolean), state.partitions.sort((one, other) => urgency(other) - urgency(one)), {
                 label: 'Partitions', pageSize: 15,
                 empty: 'All partitions have a leader, and all of their replicas are in sync.',
             }));
@@ -170,6 +170,7 @@ export function brokerPage(view) {
         const brokers = overview.brokers.filter((broker) => String(broker.brokerId) === id);
         show(state, brokersTable(overview, { brokers, withPaths: true }));
     });
+    if (!view.may('DescribeConfigs')) return content.remove();
     settingsTable(view, content, api`/api/v1/metadata/brokers/${id}/settings`, { pageSize: 15 });
 }
 

@@ -53,8 +53,9 @@ export function groupPage(view) {
     const content = h('section');
     view.element.append(h('div', h('p.crumbs', h('a', { href: '#/groups' }, 'Consumer groups')),
         h('div.title', h('h1', data(name)), h('div.actions',
-            h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group'),
-            h('button.primary', { type: 'button', onclick: () => changeOffsets(name, refresh) },
+            view.may('Delete', 'group')
+                && h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group'),
+            view.may('Read', 'group') && h('button.primary', { type: 'button', onclick: () => changeOffsets(name, refresh) },
                 'Reset offsets')))), content);
     const refresh = view.every(5, async () => {
         const group = await view.get(api`/api/v1/lag/${name}`);
@@ -76,7 +77,7 @@ export function groupPage(view) {
                     const isDone = await confirmOffsets(name, { to: 'OFFSET', value: offset + 1, topic, partition });
                     if (isDone) refresh();
                 };
-                return h('button', { type: 'button', onclick: skip }, 'Skip the record');
+                return view.may('Read', 'group') && h('button', { type: 'button', onclick: skip }, 'Skip the record');
             })),
             h('h2', 'Partitions'),
             table([

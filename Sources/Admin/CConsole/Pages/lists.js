@@ -4,15 +4,17 @@ import { button, confirm, dialog, h, show, table } from './elements.js';
 
 /* A page with one table, which is reloaded every few seconds and after each action.
    path: the route; rows(answer), notes(answer): what to show of its response; text(row): what the filter searches;
-   create: [label, run()], disabled unless canCreate(answer); actions(row): [[label, run()]]; name(row): for their labels. */
+   create: [label, run()], disabled unless canCreate(answer); actions(row): [[label, run()]]; name(row): for their labels;
+   changesNeed: the operation on the cluster that create and actions need; prepare(answer): completes a response. */
 export function listPage(view, list) {
     const state = { column: list.sortedBy, descending: false };
     const search = h('input', { type: 'search', placeholder: 'Filter', 'aria-label': 'Filter', oninput: draw });
     const actionButton = ([label, run], properties) =>
         button(label, async () => { if (await run()) refresh(); }, properties);
-    const create = list.create && actionButton(list.create, { class: 'primary' });
+    const mayChange = !list.changesNeed || view.may(list.changesNeed);
+    const create = mayChange && list.create && actionButton(list.create, { class: 'primary' });
     const content = h('section');
-    const columns = !list.actions ? list.columns : [...list.columns, {
+    const columns = !list.actions || !mayChange ? list.columns : [...list.columns, {
         name: 'Actions', className: 'row-actions',
         cell: (row) => list.actions(row).map((action) =>
             actionButton(action, { 'aria-label': `${action[0]}: ${list.name(row)}` })),
@@ -27,7 +29,7 @@ export function listPage(view, list) {
         const rows = list.rows(answer);
         const found = rows.filter((row) =>
             (list.text ?? list.name)(row).toLowerCase().includes(search.value.toLowerCase()));
-        if (list.canCreate) create.disabled = !list.canCreate(answer);
+        if (create && list.canCreate) create.disabled = !list.canCreate(answer);
         show(content, h('ul.notes', list.notes?.(answer)), table(columns, found, {
             label: list.title, state, changed: draw, empty: rows.length ? 'Nothing matches the filter.' : list.empty,
         }));
@@ -35,6 +37,7 @@ export function listPage(view, list) {
 
     const refresh = view.every(5, async () => {
         answer = await view.get(list.path);
+        await list.prepare?.(answer);
         draw();
     });
 }

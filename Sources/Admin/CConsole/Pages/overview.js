@@ -9,6 +9,7 @@ export const recordPath = (topic, partition, offset) =>
     `#/topics/${encodeURIComponent(topic)}/records?partition=${partition}&offset=${offset}`;
 export const groupPath = (group) => `#/groups/${encodeURIComponent(group)}`;
 export const topicPath = (topic, tab = '') => `#/topics/${encodeURIComponent(topic)}${tab && '/' + tab}`;
+export const brokerLink = (view, id) => view.may('Describe') ? link(`#/brokers/${id}`, `Broker ${id}`) : `Broker ${id}`;
 
 const isSevere = (one) => one.reason === 'NOT_COMMITTING' || one.reason === 'RECORD_DELETED';
 

@@ -4,6 +4,7 @@ import { api, call, get } from './api.js';
 import { confirm, data, figures, h, link, note, omissions, show, table } from './elements.js';
 import { stateTag } from './groups.js';
 import { recordPath, topicPath } from './overview.js';
+import { permissionsOn } from './permissions.js';
 import { settingsTable } from './settings.js';
 import { count, duration, plural } from './text.js';
 
@@ -51,19 +52,22 @@ export function queuePage(view) {
     view.title(name);
     const content = h('section');
     const settings = h('section');
-    const redriveButton = h('button', { type: 'button', disabled: true, onclick: () => redrive(name) }, 'Redrive');
+    const redriveButton = h('button', { type: 'button', hidden: true, onclick: () => redrive(name) }, 'Redrive');
     view.element.append(h('div', h('p.crumbs', h('a', { href: '#/queues' }, 'Queues')),
         h('div.title', h('h1', data(name)), h('div.actions', redriveButton,
-            h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group')))),
+            view.may('Delete', 'group')
+                && h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group')))),
     content, settings);
     view.every(5, async () => {
         const queue = await view.get(api`/api/v1/queues/${name}`);
         const { records } = queue;
         const letters = queue.settings?.['errors.deadletterqueue.topic.name'];
         redriveButton.disabled = !letters;
+        redriveButton.hidden = !queue.settings || !await mayRedrive(view, name, letters);
         if (queue.settings && !settings.hasChildNodes()) {
             settings.append(h('h2', 'Settings'));
-            settingsTable(view, settings, api`/api/v1/queues/${name}/settings`, { canChange: true });
+            settingsTable(view, settings, api`/api/v1/queues/${name}/settings`,
+                { canChange: view.may('AlterConfigs', 'group') });
         }
         show(content,
             figures([
@@ -78,6 +82,12 @@ export function queuePage(view) {
             h('h2', 'Partitions'), partitionTable(queue.partitions),
             h('h2', 'Members'), memberTable(queue.members));
     });
+}
+
+// A redrive reads the dead letters, commits its progress in a group of its own, and writes the records again.
+async function mayRedrive(view, name, letters) {
+    const [onGroup, onLetters] = await Promise.all([`${name}.redrive`, letters].map((one) => permissionsOn(one, view.signal)));
+    return view.may('Write', 'someTopic') && onGroup('Read', 'group') && (!letters || onLetters('Read', 'topic'));
 }
 
 function obstacles({ isComplete, records, partitions, problem }) {

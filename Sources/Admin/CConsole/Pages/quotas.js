@@ -26,7 +26,7 @@ function entityText(entity) {
 const isSameEntity = (one, other) => Object.keys(entityParts).every((part) => one[part] === other[part]);
 
 export const quotasPage = (view) => listPage(view, {
-    title: 'Quotas', path, sortedBy: 0,
+    title: 'Quotas', path, sortedBy: 0, changesNeed: 'AlterConfigs',
     description: 'Rate limits for clients. The most specific quota applies, separately on each broker.',
     empty: 'There are no quotas: no client is throttled.',
     rows: (answer) => answer.quotas, name: (quota) => entityText(quota.entity),

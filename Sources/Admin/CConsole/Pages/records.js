@@ -64,7 +64,7 @@ export function recordsTab(view, content, topic) {
             field('Value contains', inputs.value, { isWide: true }),
             field('Header', inputs.header, { isWide: true }), field('Partition', partition), field('Order', begin),
             offsetPlace, momentPlace, field('Show values as', kind), h('button.primary', 'Search'), tail),
-        schemaPlace, h('div.bar.middle', summary, save, write), gaps, list, more);
+        schemaPlace, h('div.bar.middle', summary, save, view.may('Write', 'topic') && write), gaps, list, more);
 
     const showControls = () => {
         offsetPlace.hidden = begin.value !== 'offset';
@@ -380,7 +380,7 @@ function details(topic, record, decoding, actions) {
 // MARK: Writing
 
 // Resolves with true once a record is written.
-function produce(topic, partitionCount) {
+export function produce(topic, partitionCount) {
     return dialog(`Produce a record to ${topic}`, (close) => {
         const partition = h('select', options([['', 'By key'],
             ...Array.from({ length: partitionCount }, (_, number) => [number, number])]));

@@ -7,7 +7,7 @@ import { bytes, count, duration } from './text.js';
 export function scrubPage(view) {
     const content = h('section');
     const refresh = view.every(3, async () => showStatus(content, await view.get('/api/v1/scrub')));
-    const action = button('Scrub now', async () => { if (await start()) refresh(); });
+    const action = view.may('Alter') && button('Scrub now', async () => { if (await start()) refresh(); });
     view.element.append(h('div.title', h('h1', 'Scrub'), h('div.actions', action)), content);
 }
 

@@ -3,11 +3,12 @@
 import { api, post, call } from './api.js';
 import { stateTag } from './groups.js';
 import { changeForm } from './lists.js';
-import { groupPath, recordPath, topicPath } from './overview.js';
+import { brokerLink, groupPath, recordPath, topicPath } from './overview.js';
+import { missingPermission } from './permissions.js';
 import { queuePath } from './queues.js';
 import { button, confirm, data, dialog, field, figures, h, link, note, omissions, options, refusal, show, table, tag, time }
     from './elements.js';
-import { recordsTab } from './records.js';
+import { produce, recordsTab } from './records.js';
 import { settingsTable } from './settings.js';
 import { bytes, count, duration, perSecond, plural, rate } from './text.js';
 import { tierSection } from './tiers.js';
@@ -41,10 +42,11 @@ export function topicsPage(view) {
     const search = h('input', { type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name' });
     const internal = h('input', { type: 'checkbox' });
     const changed = () => { draw(); if (!isSmall()) refresh(); };
+    const mayCreate = view.may('Create') || view.may('Create', 'someTopic');
     search.oninput = internal.onchange = changed;
     view.element.append(
         h('div.title', h('h1', 'Topics'), h('div.actions',
-            h('button.primary', { type: 'button', onclick: createTopic }, 'Create topic'))),
+            mayCreate && h('button.primary', { type: 'button', onclick: createTopic }, 'Create topic'))),
         h('div.bar.middle', h('label.filter', search), h('label', h('span', internal, ' Internal topics'))), list);
 
     const shown = () => topics.filter((topic) => (internal.checked || !topic.isInternal)
@@ -80,8 +82,8 @@ export function topicsPage(view) {
                     ? deletionOf(topic, of(topic).nextDeletion) : '–' },
         ], found, {
             label: 'Topics', state, changed,
-            empty: topics.length ? 'No topic has this in its name.' : 'There are no topics yet. Create one, or '
-                + 'write a record: echo hello | dmq produce greetings',
+            empty: topics.length ? 'No topic has this in its name.' : !mayCreate ? 'There are no topics that you may see.'
+                : 'There are no topics yet. Create one, or write a record: echo hello | dmq produce greetings',
         }));
     }
 
@@ -155,15 +157,23 @@ function createTopic() {
 
 // MARK: One topic
 
-const tabs = [['records', 'Records'], ['partitions', 'Partitions'], ['consumers', 'Consumers'],
-    ['settings', 'Configuration']];
+// Path, title, and the operation on the topic that a tab needs beside Describe.
+const tabs = [['records', 'Records', 'Read'], ['partitions', 'Partitions'], ['consumers', 'Consumers'],
+    ['settings', 'Configuration', 'DescribeConfigs']];
 
 export function topicPage(view) {
-    const [name, tab = 'records'] = view.parts;
+    const may = (operation) => !operation || view.may(operation, 'topic');
+    const offered = tabs.filter(([, , needed]) => may(needed));
+    const [name, tab = offered[0][0]] = view.parts;
+    let partitionCount = 0;
+    // Readers have this button in the tab Records.
+    const write = button('Produce record', () => produce(name, partitionCount), { disabled: true });
     view.title(name);
     const [content, facts] = [h('section'), h('span.facts')];
     view.every(5, async () => {
         const topic = await view.get(api`/api/v1/metadata/topics/${name}`).catch(() => null);
+        partitionCount = topic?.numPartitions;
+        write.disabled = !topic;
         // The tab below reports the error.
         show(facts, topic && [healthTags(topic),
             h('span.quiet', `${plural(topic.numPartitions, 'partition')} · replication factor ${topic.replicationFactor}`)]);
@@ -171,15 +181,18 @@ export function topicPage(view) {
     view.element.append(
         h('div', h('p.crumbs', h('a', { href: '#/topics' }, 'Topics')),
             h('div.title', h('h1', data(name)), facts, h('div.actions',
-                tab === 'partitions' && button('Add partitions', () => addPartitions(name)),
-                h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete topic')))),
-        h('nav.tabs', { 'aria-label': 'Parts of the topic' }, tabs.map(([path, title]) =>
+                may('Write') && !may('Read') && write,
+                tab === 'partitions' && may('Alter') && button('Add partitions', () => addPartitions(name)),
+                may('Delete') && h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete topic')))),
+        h('nav.tabs', { 'aria-label': 'Parts of the topic' }, offered.map(([path, title]) =>
             h('a', { href: topicPath(name, path), 'aria-current': path === tab && 'page' }, title))), content);
+    const needed = tabs.find(([path]) => path === tab)?.[2] ?? 'Describe';
+    if (!may(needed)) return content.append(missingPermission(needed, 'topic'));
     if (tab === 'records') return recordsTab(view, content, name);
     if (tab === 'consumers') return consumersTab(view, content, name);
     if (tab === 'settings') {
         return settingsTable(view, content, api`/api/v1/metadata/topics/${name}/settings`, {
-            canChange: true, effect: (changes) => effectOnRetention(name, changes),
+            canChange: may('AlterConfigs'), effect: (changes) => effectOnRetention(name, changes),
         });
     }
     partitionsTab(view, content, name);
@@ -244,7 +257,7 @@ function partitionsTab(view, content, name) {
                     href: recordPath(name, partition.partition, partition.logStartOffset ?? 0) },
                 `Partition ${partition.partition}`) },
                 { name: 'Leader', className: 'badge', cell: (partition) => partition.leader < 0 ? tag('offline', 'error')
-                    : h('a', { href: api`#/brokers/${partition.leader}` }, `Broker ${partition.leader}`) },
+                    : brokerLink(view, partition.leader) },
                 { name: 'Replicas', cell: (partition) => partition.replicas.map((id) => [
                     partition.isr.includes(id) ? tag(id) : tag(`${id} out of sync`, 'warning'), ' ']) },
                 { name: 'Offsets', isNumber: true, cell: (partition) => partition.logEndOffset == null ? '–'

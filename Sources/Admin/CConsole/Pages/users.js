@@ -9,7 +9,7 @@ const path = '/api/v1/users';
 const mechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'];
 
 export const usersPage = (view) => listPage(view, {
-    title: 'Users', path, sortedBy: 0,
+    title: 'Users', path, sortedBy: 0, changesNeed: 'Alter',
     description: 'SCRAM credentials stored in the cluster. PLAIN, OAuth and certificate users are not listed.',
     empty: 'There are no SCRAM users yet.',
     rows: (answer) => answer.users, name: (user) => user.name,

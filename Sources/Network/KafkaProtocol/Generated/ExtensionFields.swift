@@ -534,6 +534,38 @@ public enum PeerPingField {
     }
 }
 
+/// In `DescribeClusterRequest`: Asks what the caller may do with resources of this name. The response lists
+/// no brokers.
+public enum PermissionQuestionField {
+    public static let tag: UInt32 = 10014
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `DescribeClusterResponse`: The caller's operations as bit sets: on the cluster, on at least one
+/// topic, and on the topic, the group and the transactional ID with the name in the request.
+public enum PermissionsField {
+    public static let tag: UInt32 = 10014
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `PartitionChangeRecord`: Replaces the placement of the partition.
 /// In `PartitionRecord`: Whether a user has chosen the replicas, and why the balancer moves them.
 public enum PlacementField {

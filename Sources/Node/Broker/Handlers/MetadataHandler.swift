@@ -299,6 +299,22 @@ enum MetadataHandler {
         }
     }
 
+    /// Answers a DescribeCluster request with `PermissionQuestionField`. It needs no permission: the response
+    /// is about the caller only, and does not depend on whether a resource exists.
+    private static func describePermissions(on name: String, _ context: RequestContext) {
+        let onSomeTopic = ResourceType.topic.operations.filter { context.allowsAny($0, .topic) }
+        var numbers = [
+            Int64(context.authorizedOperations(on: .cluster, ResourceType.clusterName)),
+            Int64(AccessOperations(onSomeTopic).rawValue),
+        ]
+        for type in [ResourceType.topic, .group, .transactionalID] {
+            numbers.append(Int64(context.authorizedOperations(on: type, name)))
+        }
+        var response = DescribeClusterResponse(clusterID: context.core.clusterID)
+        response.unknownTaggedFields = [PermissionsField.make(numbers: numbers)]
+        context.respond(response)
+    }
+
     private static func describeCluster(_ request: DescribeClusterRequest, _ context: RequestContext) {
         if let response = PeerPing.response(to: request, context.core) {
             // A pause for a quota would look like silence.
@@ -309,6 +325,9 @@ enum MetadataHandler {
         }
         if ContactQuestionField.isPresent(in: request.unknownTaggedFields) {
             return surveyContacts(request, context)
+        }
+        if let name = PermissionQuestionField.text(in: request.unknownTaggedFields) {
+            return describePermissions(on: name, context)
         }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
