@@ -12,9 +12,15 @@ struct InputText {
     }
 
     private var state: State
+    private let isText: Bool
 
-    /// - Parameter isRaw: leaves all bytes as they are.
-    init(isRaw: Bool) { state = isRaw ? .unchanged : .beginning([]) }
+    /// - Parameters:
+    ///   - isRaw: leaves all bytes as they are.
+    ///   - isText: the input cannot be binary, so zeros show UTF-16 without a byte order mark.
+    init(isRaw: Bool, isText: Bool) {
+        state = isRaw ? .unchanged : .beginning([])
+        self.isText = isText
+    }
 
     /// Takes the next bytes of the input.
     /// - Parameter write: gets the text in them.
@@ -43,8 +49,9 @@ struct InputText {
     }
 
     private mutating func begin(_ start: [UInt8], _ write: (RawSpan) -> Void) {
-        let encoding = TextEncoding(start: start[...])
+        var encoding = TextEncoding(start: start[...])
         let text = start.dropFirst(encoding.markByteCount)
+        if isText, encoding == .unmarked { encoding = TextEncoding(unmarked: start) }
         switch encoding {
         case .unmarked, .utf8:
             state = .unchanged

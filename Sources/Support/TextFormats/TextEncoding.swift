@@ -24,6 +24,12 @@ public enum TextEncoding: Sendable, Equatable {
         }
     }
 
+    /// Recognizes UTF-16 without a byte order mark by its zeros, which text does not have.
+    public init(unmarked bytes: [UInt8]) {
+        let isWide = bytes.count > 1 && (bytes[0] == 0) != (bytes[1] == 0)
+        self = !isWide ? .unmarked : bytes[0] == 0 ? .utf16BigEndian : .utf16LittleEndian
+    }
+
     public var markByteCount: Int {
         switch self {
         case .unmarked: 0
@@ -32,15 +38,11 @@ public enum TextEncoding: Sendable, Equatable {
         }
     }
 
-    /// A file's bytes as UTF-8 without a byte order mark. UTF-16 without a mark is known by its zeros, which
-    /// text does not have.
+    /// A file's bytes as UTF-8 without a byte order mark.
     public static func utf8(_ bytes: [UInt8]) -> [UInt8] {
         var encoding = TextEncoding(start: bytes[...])
-        var text = bytes[encoding.markByteCount...]
-        if encoding == .unmarked, bytes.count > 1, (bytes[0] == 0) != (bytes[1] == 0) {
-            encoding = bytes[0] == 0 ? .utf16BigEndian : .utf16LittleEndian
-            text = bytes[...]
-        }
+        let text = bytes[encoding.markByteCount...]
+        if encoding == .unmarked { encoding = TextEncoding(unmarked: bytes) }
         switch encoding {
         case .unmarked: return bytes
         case .utf8: return Array(text)

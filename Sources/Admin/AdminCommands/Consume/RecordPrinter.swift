@@ -113,6 +113,9 @@ extension JSONText {
             for header in record.headers {
                 json.object { json in
                     json.field("key", header.name)
+                    if !header.name.utf8.elementsEqual(header.key) {
+                        json.field("keyHex", Self.hexadecimal(header.key))
+                    }
                     json.bytesField("value", header.value)
                 }
             }

@@ -21,6 +21,10 @@ enum ProduceCommand {
             CommandOption(
                 "file", .text, placeholder: "FILE", repeats: true,
                 summary: "read this instead of the standard input"),
+            CommandOption(
+                "from-json", .flag, summary: "each line is a record as dmq consume --json prints it"),
+            CommandOption(
+                "repartition", .flag, summary: "with --from-json, choose partitions by key, not by line"),
             CommandOption("whole-file", .flag, summary: "each file is one record, with all its bytes"),
             CommandOption(
                 "raw", .flag,
@@ -47,7 +51,8 @@ enum ProduceCommand {
             CommandOption(
                 "repeat", .integer(1...Int.max), default: "1", summary: "write the files so many times"),
             CommandOption(
-                "codec", short: "z", .choice(["none", "gzip", "snappy", "lz4", "zstd"]), default: "none",
+                "codec", short: "z", aliases: ["compression"],
+                .choice(["none", "gzip", "snappy", "lz4", "zstd"]), default: "none",
                 summary: "how batches are compressed"),
             CommandOption("level", .integer(-131_072...22), summary: "the codec's level"),
             CommandOption(
@@ -70,6 +75,11 @@ enum ProduceCommand {
                 "dmq produce events --file events.log -z zstd --batch 1MiB",
                 "each line of a file, compressed"),
             CommandExample("dmq produce blobs --whole-file --file picture.png", "a file as one record"),
+            CommandExample("dmq consume a --exit --json | dmq produce b --from-json", "copies a topic"),
+        ],
+        notes: [
+            "A line may have 64 MiB. With --from-json, --partition and --timestamp replace those of the "
+                + "lines, --header adds one, and the first bad line ends the command."
         ])
 }
 
@@ -78,6 +88,9 @@ struct ProduceOptions {
     let topic: String
     let files: [String]
     let isWholeFile: Bool
+    let readsJSON: Bool
+    /// Ignores the partitions in lines of JSON.
+    let repartitions: Bool
     /// Keeps bytes that only a text file from Windows has.
     let isRaw: Bool
     let delimiter: [UInt8]
@@ -97,6 +110,9 @@ struct ProduceOptions {
         topic = command.arguments[0]
         files = command.texts("file")
         isWholeFile = command.flag("whole-file")
+        try Self.checkImport(command)
+        readsJSON = command.flag("from-json")
+        repartitions = command.flag("repartition")
         isRaw = command.flag("raw")
         delimiter = try EscapedText.option(command, "delimiter") ?? [0x0A]
         keySeparator = try EscapedText.option(command, "key-separator")
@@ -124,6 +140,20 @@ struct ProduceOptions {
         writesJSON = command.flag("json")
         showsProgress = !command.flag("no-progress")
         configuration = try Self.configuration(command)
+    }
+
+    private static func checkImport(_ command: ParsedCommand) throws(CommandLineError) {
+        if !command.flag("from-json") {
+            if command.flag("repartition") {
+                throw .missingOption("--from-json", expected: "with --repartition")
+            }
+            return
+        }
+        for name in ["whole-file", "raw", "delimiter", "key-separator", "key", "null"] where command.has(name)
+        {
+            throw .badValue(
+                option: "an option", value: "--\(name)", reason: "--from-json takes whole records from lines")
+        }
     }
 
     private static func configuration(_ command: ParsedCommand) throws(CommandLineError)

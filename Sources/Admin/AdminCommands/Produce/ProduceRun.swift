@@ -15,6 +15,8 @@ final class ProduceRun {
     private var progress: ProduceProgress
     private let chunk = IOBuffer(byteCount: 1 << 20)
     private var splitter: RecordSplitter
+    private var place = InputPlace()
+    private let imported = ImportReport()
 
     init(_ options: ProduceOptions, _ client: Client) throws {
         self.options = options
@@ -30,19 +32,28 @@ final class ProduceRun {
         // A topic is created only when there is something to read.
         for path in options.files { try Self.checkReadable(path) }
         try await prepareTopic()
-        for _ in 0..<options.repetitions {
-            if options.files.isEmpty { try await readInput(.standard) }
-            for path in options.files {
-                let input = try SequentialInput(path: path)
-                if options.isWholeFile { try await readWhole(input) } else { try await readInput(input) }
-            }
+        var badLine: (place: InputPlace, reason: String)?
+        do {
+            for _ in 0..<options.repetitions { try await readInputs() }
+        } catch  where options.readsJSON {
+            badLine = (place, "\(error)")
         }
         try await producer.flush()
         progress.end()
         try report.write(to: output)
         try output.flush()
+        try imported.check(badLine)
         if let error = report.firstError { throw error }
         progress.sayTotal(topic: options.topic)
+    }
+
+    private func readInputs() async throws {
+        if options.files.isEmpty { try await readInput(.standard) }
+        for path in options.files {
+            place = InputPlace(name: path, number: place.number + 1)
+            let input = try SequentialInput(path: path)
+            if options.isWholeFile { try await readWhole(input) } else { try await readInput(input) }
+        }
     }
 
     private static func checkReadable(_ path: String) throws {
@@ -78,7 +89,7 @@ final class ProduceRun {
 
     private func readInput(_ input: SequentialInput) async throws {
         if input.isTerminal { progress.sayWaiting() }
-        var text = InputText(isRaw: options.isRaw)
+        var text = InputText(isRaw: options.isRaw, isText: options.readsJSON)
         while true {
             let count = try input.read(into: chunk, 0..<chunk.byteCount)
             if count == 0 { break }
@@ -91,7 +102,7 @@ final class ProduceRun {
         }
         text.finish { splitter.append($0) }
         try await enqueueComplete()
-        if splitter.hasOnlyCarriageReturns {
+        if splitter.hasOnlyCarriageReturns, !options.readsJSON {
             Terminal.complain(
                 "the input has carriage returns and no line feeds: it is one record; -d '\\r' separates there"
             )
@@ -116,21 +127,53 @@ final class ProduceRun {
 
     /// Ends the run without reading on, since the input may be endless. Earlier records are written.
     private func refuseLongRecord() async throws -> Never {
+        let limit = ByteCountText.format(Int64(maximumRecordByteCount))
+        if options.readsJSON { throw CommandFailure("it is longer than \(limit)") }
         try await producer.flush()
         try report.write(to: output)
         try output.flush()
         throw CommandFailure(
-            "a record of the input is longer than \(ByteCountText.format(Int64(maximumRecordByteCount))); "
+            "a record of the input is longer than \(limit); "
                 + (options.isWholeFile ? "split the file" : "--delimiter names what ends a record"))
     }
 
     private func enqueueComplete() async throws {
         while let record = splitter.next() { try await enqueue(record) }
         progress.show()
-        if let error = report.firstError { throw error }
+        if let error = imported.firstError ?? report.firstError { throw error }
+    }
+
+    private func enqueue(_ record: ImportedRecord) async throws {
+        let (place, imported, report) = (place, imported, options.prints ? report : nil)
+        do {
+            try await producer.enqueue(
+                topic: options.topic,
+                partition: options.partition ?? (options.repartitions ? nil : record.partition),
+                key: record.key, value: record.value, headers: record.headers + options.headers,
+                timestamp: options.timestamp ?? record.timestamp
+            ) { result in
+                imported.noteResult(result, at: place)
+                report?.note(result)
+            }
+        } catch {
+            guard case .unknownPartition(_, .some, _) = error, options.partition == nil else { throw error }
+            throw CommandFailure("\(error.fact); add partitions with dmq topic alter, or use --repartition")
+        }
+        progress.count((record.key?.count ?? 0) + (record.value?.count ?? 0))
+        try report?.write(to: output)
+    }
+
+    private func enqueueJSON(_ bytes: [UInt8]) async throws {
+        if bytes.count > maximumRecordByteCount { try await refuseLongRecord() }
+        // A JSON string has no bare carriage return, so that one ends a line too.
+        for line in bytes.split(separator: 0x0D, omittingEmptySubsequences: false) {
+            if let record = try ImportedRecord(line: line) { try await enqueue(record) }
+            place.line += 1
+        }
     }
 
     private func enqueue(_ bytes: [UInt8]) async throws {
+        if options.readsJSON { return try await enqueueJSON(bytes) }
         var key = options.key
         var value: [UInt8]? = bytes
         if let separator = options.keySeparator, let place = bytes.firstRange(of: separator) {

@@ -1,0 +1,57 @@
+import Base
+internal import ClusterTools
+import DMQClient
+
+/// A line in the inputs of `dmq produce --from-json`.
+struct InputPlace: CustomStringConvertible {
+    var name = "the standard input"
+    /// Orders the inputs.
+    var number = 0
+    var line = 1
+
+    var description: String { "line \(line) of \(name)" }
+
+    func precedes(_ other: InputPlace) -> Bool { (number, line) < (other.number, other.line) }
+}
+
+/// Counts the imported records on the client's thread, so that a failure can say what has been written.
+final class ImportReport: Sendable {
+    private struct State {
+        var writtenCount = 0
+        var lastWritten: InputPlace?
+        var firstFailure: (place: InputPlace, error: ClientError)?
+    }
+
+    private let state = Locked(State())
+
+    var firstError: ClientError? { state.withLock { $0.firstFailure?.error } }
+
+    func noteResult(_ result: Result<RecordMetadata, ClientError>, at place: InputPlace) {
+        state.withLock { state in
+            switch result {
+            case .success:
+                state.writtenCount += 1
+                if state.lastWritten?.precedes(place) ?? true { state.lastWritten = place }
+            case .failure(let error):
+                if state.firstFailure?.place.precedes(place) != true { state.firstFailure = (place, error) }
+            }
+        }
+    }
+
+    /// Throws for the first line that was not written. To be called after the producer was flushed.
+    /// - Parameter badLine: the line at which reading has stopped, if any.
+    func check(_ badLine: (place: InputPlace, reason: String)?) throws {
+        let state = state.withLock { $0 }
+        let written = counted(state.writtenCount, "record")
+        if let (place, error) = state.firstFailure {
+            // A broker refuses a whole batch, while others are in flight.
+            let later = state.lastWritten.flatMap { place.precedes($0) ? " and some up to \($0)" : nil } ?? ""
+            throw CommandFailure(
+                "the batch that begins with \(place) has failed: \(error); \(written) written: all before "
+                    + "that line\(later)")
+        }
+        if let (place, reason) = badLine {
+            throw CommandFailure("\(place): \(reason); \(written) written before it, none after it")
+        }
+    }
+}
