@@ -20,14 +20,17 @@ public enum SmallFile {
     }
 
     /// Replaces the file at once: a reader finds the old content or the new one.
-    /// - Parameter isPrivate: only the owner may read it.
+    /// - Parameter isPrivate: only the owner may ever read it, and it is synced when the call returns.
     public static func write(_ path: String, _ bytes: [UInt8], isPrivate: Bool = false) throws {
         let files = PosixFileSystem()
         let draft = path + ".new"
-        let file = try files.open(draft, .createOrOpen)
-        if isPrivate { try files.makePrivate(draft) }
+        // Another user may have a draft open that a crash has left.
+        if isPrivate { try? files.remove(draft) }
+        let file = isPrivate ? try files.createPrivate(draft) : try files.open(draft, .createOrOpen)
         try file.truncate(to: 0)
         try file.write([BufferSlice(IOBuffer(copying: bytes), 0..<bytes.count)], at: 0)
+        if isPrivate { try file.sync(.full) }
         try files.rename(draft, to: path)
+        if isPrivate { try files.syncDirectory(path.lastIndex(of: "/").map { String(path[...$0]) } ?? ".") }
     }
 }

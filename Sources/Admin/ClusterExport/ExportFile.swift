@@ -9,8 +9,7 @@ public final class ExportFile {
     public init(_ path: String) throws {
         // Users and permissions are confidential. SQLite gives its other files the same mode, and reports a
         // path that cannot be created.
-        let files = PosixFileSystem()
-        if (try? files.open(path, .createNew)) != nil { try? files.makePrivate(path) }
+        _ = try? PosixFileSystem().createPrivate(path)
         database = try SQLiteDatabase(path)
         try ExportSchema.check(database, path: path)
         // With a write-ahead log readers and the writer do not wait for each other.

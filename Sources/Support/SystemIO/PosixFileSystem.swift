@@ -32,10 +32,10 @@ public final class PosixFileSystem: FileSystem {
 
     /// Every descriptor is closed in a process that this one becomes (O_CLOEXEC).
     static func openDescriptor(
-        _ operation: IOOperation, _ path: String, _ flags: Int32
+        _ operation: IOOperation, _ path: String, _ flags: Int32, mode: mode_t = 0o644
     ) throws(IOError) -> OwnedDescriptor {
         OwnedDescriptor(
-            taking: try SystemCall.run(operation, path) { dmq_open(path, flags | O_CLOEXEC, 0o644) })
+            taking: try SystemCall.run(operation, path) { dmq_open(path, flags | O_CLOEXEC, mode) })
     }
 
     public func createDirectory(_ path: String) throws(IOError) {
@@ -167,6 +167,27 @@ public final class PosixFileSystem: FileSystem {
     public func makePrivate(_ path: String) throws(IOError) {
         let mode: mode_t = try attributes(of: path)?.kind == .directory ? 0o700 : 0o600
         _ = try SystemCall.run(.open, path) { chmod(path, mode) }
+    }
+
+    /// Creates a file that only its owner can ever open. `makePrivate` comes too late for another user who
+    /// has opened the empty file.
+    public func createPrivate(_ path: String) throws(IOError) -> any File {
+        let descriptor = try Self.openDescriptor(.open, path, O_RDWR | O_CREAT | O_EXCL, mode: 0o600)
+        return PosixFile(
+            path: path, descriptor: descriptor, isWritable: true, syncMethod: .data, disturbed: disturbed)
+    }
+
+    /// The absolute path of an existing file, without symbolic links; nil if it cannot be resolved.
+    public static func resolvedPath(_ path: String) -> String? {
+        guard let resolved = realpath(path, nil) else { return nil }
+        defer { free(resolved) }
+        return String(cString: resolved)
+    }
+
+    /// Whether a path is a symbolic link, whose target need not exist.
+    public static func isLink(_ path: String) -> Bool {
+        var status = stat()
+        return SystemCall.once({ lstat(path, &status) }) == nil && status.st_mode & S_IFMT == S_IFLNK
     }
 
     /// Whether other users of this machine may read a file; false if that cannot be found out.
