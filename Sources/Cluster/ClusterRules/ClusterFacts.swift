@@ -8,6 +8,8 @@ public struct ClusterFacts: Sendable {
     public var fenced: Set<Int32> = []
     /// Brokers that are not fenced but have not answered the caller, with the error if it is known.
     public var silent: [Int32: String?] = [:]
+    /// Brokers that the caller cannot reach, although they run.
+    public var unreachable: [UnreachableBroker] = []
     /// Empty with Kafka and earlier releases.
     public var contacts: [NodeContact] = []
     /// What the nodes that have a scrubber report about their files.
@@ -36,6 +38,9 @@ public struct ClusterFacts: Sendable {
         self.brokers = Set(brokers)
         self.survey = survey
     }
+
+    /// The caller could not ask for the quorum, so a missing leader is no evidence.
+    public mutating func setQuorumUnknown() { quorumProblems = [] }
 
     /// Sets the quorum, which must have been described after `contacts` were collected.
     public mutating func setQuorum(leader: Int32?, voters: [Member], observers: [Member], now: Int64) {

@@ -21,6 +21,7 @@ public struct Diagnosis: Sendable {
     public init(_ facts: ClusterFacts, isVisible: (String) -> Bool = { _ in true }) {
         self.facts = facts
         examineQuorum()
+        if let finding = UnreachableBroker.finding(facts.unreachable) { addCause(finding) }
         examineProcesses()
         for finding in facts.directories { addCause(finding) }
         if let finding = Finding.ofStore(failures: facts.storeFailures) { addCause(finding) }

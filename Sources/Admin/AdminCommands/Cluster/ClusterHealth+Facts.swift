@@ -29,10 +29,16 @@ extension ClusterHealth.Report {
         facts.setQuorum(
             leader: quorum?.leaderID, voters: (quorum?.voters ?? []).map { ($0.id, $0.lastFetchTimestamp) },
             observers: (quorum?.observers ?? []).map { ($0.id, $0.lastFetchTimestamp) }, now: quorumTime)
+        if quorum == nil, !unreachable.isEmpty,
+            contacts.isEmpty || contacts.contains(where: { $0.leader != nil })
+        {
+            facts.setQuorumUnknown()
+        }
+        facts.unreachable = unreachable
         facts.contacts = contacts
         facts.integrity = integrity
         facts.fenced = registered.subtracting(cluster.brokers.filter { !$0.isFenced }.map(\.id))
-        facts.silent = silentBrokers.mapValues { $0.fact }
+        facts.silent = silentBrokers.filter { reaches($0.key) }.mapValues { $0.fact }
         facts.addDirectories(directories, reserves: reserves)
         facts.addServices(
             balance: balance, unreadableSettings: unreadableSettings, mirrors: mirrors,

@@ -14,13 +14,14 @@ struct ClusterHealth {
     /// What the cluster says about itself.
     struct Report {
         var cluster: ClusterDescription
-        /// Nil if the metadata quorum has no leader.
+        /// Nil if the metadata quorum has no leader, or no broker could be asked.
         var quorum: QuorumDescription?
         /// When the quorum was described, in milliseconds since the Unix epoch. Other brokers may take
         /// seconds to respond.
         var quorumTime: Int64
         var topics: [TopicDescription]
         var contacts: [NodeContact] = []
+        var unreachable: [UnreachableBroker] = []
         var directories: [LogDirectoryDescription] = []
         /// Errors of brokers that are online according to the metadata, but did not describe their
         /// directories.
@@ -90,6 +91,9 @@ struct ClusterHealth {
         problems = diagnosis.problems
         notes = diagnosis.notes
         notes += report.unchecked.map { "the time ran out before \($0) were checked; try a longer --timeout" }
+        if report.reachesNoBroker {
+            notes.append("disks, replicas and queues could not be checked from here")
+        }
         advice = diagnosis.advice.map { Advice(text: $0.text, command: $0.remedy) }
         advice += FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
             Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
@@ -170,8 +174,12 @@ extension ClusterHealth.Report {
         let admin = Admin(client).within(milliseconds: milliseconds)
         let first = admin.within(milliseconds: step)
         cluster = try await first.describeCluster(includesFenced: true)
-        contacts = try await first.contacts(
-            at: cluster.brokers.map(\.endpoint), milliseconds: min(Admin.contactMilliseconds, step / 2 + 1))
+        (quorumTime, topics) = (0, [])
+        try await addContacts(first, milliseconds: min(Admin.contactMilliseconds, step / 2 + 1))
+        if reachesNoBroker {
+            topics = (try? await admin.describeTopics())?.values.compactMap { try? $0.get() } ?? []
+            return
+        }
         if Finding.ofMajority(contacts) == nil {
             do throws(ClientError) {
                 quorum = try await admin.within(milliseconds: step).describeQuorum()
@@ -182,7 +190,9 @@ extension ClusterHealth.Report {
         quorumTime = SystemClock().wallClockMilliseconds()
 
         var source = admin
-        if let leader = quorum?.leaderID, cluster.brokers.contains(where: { $0.id == leader }) {
+        if let leader = quorum?.leaderID, cluster.brokers.contains(where: { $0.id == leader }),
+            reaches(leader)
+        {
             let atLeader = source.asking(broker: leader)
             let asked = atLeader.within(milliseconds: step / 2)
             if let known = try? await asked.describeCluster(includesFenced: true) {
@@ -224,6 +234,22 @@ extension ClusterHealth.Report {
         }
         reserves = await values.compactMapValues { Int64($0) }
         await addDamageAndQueues(source, online: online, step: step)
+    }
+
+    func reaches(_ broker: Int32) -> Bool { !unreachable.contains { $0.id == broker } }
+
+    /// Whether only the bootstrap address works, so that little can be examined.
+    var reachesNoBroker: Bool {
+        !unreachable.isEmpty && cluster.brokers.allSatisfy { $0.isFenced || !reaches($0.id) }
+    }
+
+    private mutating func addContacts(_ admin: Admin, milliseconds: Int64) async throws {
+        let cluster = cluster
+        async let checking = AddressCheck(cluster, admin, milliseconds: milliseconds)
+        contacts = try await admin.contacts(at: cluster.brokers.map(\.endpoint), milliseconds: milliseconds)
+        let check = await checking
+        unreachable = check.unreachable
+        if reachesNoBroker || contacts.isEmpty { contacts = check.contacts }
     }
 
     /// These requests come last, and one at a time: while a broker waits for its peers, it holds back the

@@ -11,6 +11,32 @@ extension Admin {
         return found ?? []
     }
 
+    package var bootstrapAddresses: [NodeAddress] { client.core.bootstrap }
+
+    /// Calls `handler` on the client's thread whenever a broker of the metadata cannot be connected to.
+    package func onUnreachableBroker(_ handler: @escaping @Sendable () -> Void) {
+        let core = client.core
+        _ = core.lane.submit { core.brokerUnreachable = handler }
+    }
+
+    /// Asks each address once for its cluster ID, over a new connection. It needs no permission.
+    package func clusterIDs(
+        at addresses: Set<NodeAddress>, milliseconds: Int64
+    ) async throws(ClientError) -> [NodeAddress: Result<String?, ClientError>] {
+        if addresses.isEmpty { return [:] }
+        return try await client.perform { core, completion in
+            var found: [NodeAddress: Result<String?, ClientError>] = [:]
+            for address in addresses {
+                let link = core.makeConnection(address, nodeID: nil)
+                core.send(MetadataRequest(topics: []), to: link, milliseconds: milliseconds) { result in
+                    found[address] = result.map { $0.body.clusterID }
+                    link.close()
+                    if found.count == addresses.count { completion(.success(found)) }
+                }
+            }
+        }
+    }
+
     /// Asks brokers once which nodes they reach. Each gets a new connection: fenced brokers are not in the
     /// metadata, and existing connections may be waiting for the controller.
     /// - Parameter isEnough: whether the other brokers are not waited for after this answer.

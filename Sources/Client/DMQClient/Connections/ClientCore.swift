@@ -32,7 +32,7 @@ final class ClientCore: @unchecked Sendable {
     let lane: Lane
     let configuration: ClientConfiguration
     let metadata: MetadataCache
-    private let bootstrap: [NodeAddress]
+    let bootstrap: [NodeAddress]
     private let resolver = NameResolver()
     private var nodes: [Int32: NodeLink] = [:]
     private var bootstrapConnections: [NodeLink] = []
@@ -46,6 +46,8 @@ final class ClientCore: @unchecked Sendable {
     private var firstContact: FirstContact
     /// The latest failures to reach a broker, for the error of a request that gives up.
     private(set) var recentFailures: [String] = []
+    /// Called whenever no connection can be made to a broker of the metadata.
+    var brokerUnreachable: (@Sendable () -> Void)?
 
     private static let recentFailureLimit = 8
     /// Enough for the watches and sessions of a program; more connections are closed after their request.
@@ -80,6 +82,7 @@ final class ClientCore: @unchecked Sendable {
             if case .unreachable(let attempts) = error {
                 note(attempts)
                 firstContact.fail(endpoint, attempts)
+                if nodeID != nil { brokerUnreachable?() }
             }
             metadata.brokerLost()
         }
@@ -254,6 +257,7 @@ final class ClientCore: @unchecked Sendable {
         isClosed = true
         for member in members.values { member.clientClosed() }
         members = [:]
+        brokerUnreachable = nil
         for connection in nodes.values { connection.close() }
         for connection in bootstrapConnections + spareConnections { connection.close() }
         spareConnections = []
