@@ -61,6 +61,14 @@ def machine(request, tmp_path_factory):
         yield
 
 
+@pytest.fixture(autouse=True)
+def profiles(monkeypatch, tmp_path):
+    """Hides the developer's profiles from the commands. Returns the path of the test's own."""
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "xdg"))
+    monkeypatch.delenv("DMQ_PROFILE", raising=False)
+    return tmp_path / "xdg/dmq/profiles"
+
+
 @pytest.fixture
 def system(request, tmp_path):
     system = System(request.config.option.dmq.absolute(), tmp_path)

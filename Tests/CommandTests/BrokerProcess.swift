@@ -49,7 +49,10 @@ enum Programs {
         try input.write(to: URL(fileURLWithPath: inputPath))
         for path in [outputPath, errorPath] { try Data().write(to: URL(fileURLWithPath: path)) }
         let process = process(program, arguments)
-        process.environment = ProcessInfo.processInfo.environment.merging(environment) { _, new in new }
+        // The developer's profiles may name a real cluster.
+        let own = ["XDG_CONFIG_HOME": "/dev/null"].merging(environment) { _, new in new }
+        process.environment = ProcessInfo.processInfo.environment.merging(own) { _, new in new }
+        process.environment?["DMQ_PROFILE"] = nil
         process.standardInput = try FileHandle(forReadingFrom: URL(fileURLWithPath: inputPath))
         process.standardOutput = try FileHandle(forWritingTo: URL(fileURLWithPath: outputPath))
         process.standardError = try FileHandle(forWritingTo: URL(fileURLWithPath: errorPath))

@@ -85,8 +85,10 @@ struct WrongUsageTests {
             "transactions find-hanging -t t:x", "help no-such-command", "completion names nothing",
             "up no-number", "up 0",
         ])
-    func values(line: String) async {
-        #expect(await Program.run(line.split(separator: " ").map(String.init)) == 2)
+    func values(line: String) throws {
+        // In this process the command would read the developer's profiles.
+        let words = line.split(separator: " ").map(String.init)
+        #expect(try Programs.run(Programs.built("dmq"), words).status == 2)
     }
 
     @Test("help and version end with status 0, in every spelling")

@@ -9,10 +9,6 @@ internal import TextFormats
 
 /// The options of all commands that connect to brokers.
 enum ClientOptions {
-    static let defaultBootstrap = "127.0.0.1:9092"
-    static let variable = "DMQ_BOOTSTRAP"
-    private static let propertiesVariable = "DMQ_CONFIG"
-
     static let all = options(propertiesName: "config")
 
     /// Options of commands whose subcommands have a `--config` of their own: `--command-config`, as with
@@ -25,18 +21,29 @@ enum ClientOptions {
                 propertiesName, aliases: propertiesName == "config" ? ["command-config"] : [], .text,
                 placeholder: "FILE",
                 summary:
-                    "properties of a Kafka client, with the user and the password [\(propertiesVariable)]"),
+                    "properties of a Kafka client, with the user and the password "
+                    + "[\(ClusterChoice.propertiesVariable)]"),
             CommandOption(
                 "client-property", short: "X", .text, placeholder: "NAME=VALUE", repeats: true,
                 summary: "one of them, such as sasl.mechanism=PLAIN"),
         ]
     }
 
+    static let bootstrapAliases = ["bootstrap-server", "bootstrap-servers", "broker-list", "brokers"]
+
+    static let profile = CommandOption(
+        "profile", aliases: ["context"], .text, placeholder: "PROFILE",
+        summary: "a cluster and credentials from dmq profile [\(ClusterChoice.profileVariable), else the "
+            + "current one]")
+
     private static let common = [
         CommandOption(
-            "bootstrap", short: "b", aliases: ["bootstrap-server", "bootstrap-servers", "broker-list"], .text,
+            "bootstrap", short: "b", aliases: bootstrapAliases, .text,
             placeholder: "HOST:PORT,...",
-            summary: "one or more brokers of the cluster [\(variable), else \(defaultBootstrap)]"),
+            summary:
+                "one or more brokers of the cluster [\(ClusterChoice.bootstrapVariable), else the profile, "
+                + "else \(ClusterChoice.defaultBootstrap)]"),
+        profile,
         CommandOption(
             "timeout", .duration, default: "15s", summary: "how long to repeat requests that fail"),
         CommandOption(
@@ -48,16 +55,19 @@ enum ClientOptions {
     static let json = CommandOption("json", .flag, summary: "print JSON, one object per line")
 
     /// Runs `body` with a client, and closes the client afterwards.
-    // Not specialized, for the build time: decision 0020.
-    @_semantics("optimize.sil.specialize.generic.never")
-    static func withClient<Value>(
-        _ command: ParsedCommand, propertiesName: String = "config", _ body: (Client) async throws -> Value
-    ) async throws -> Value {
-        let properties = try properties(
-            file: command.textIfGiven(propertiesName), command.texts("client-property"))
+    /// - Parameter watchesAddresses: false if `body` reports unreachable advertised addresses itself.
+    /// - Returns: the exit status that `body` returns.
+    static func withClient(
+        _ command: ParsedCommand, propertiesName: String = "config", watchesAddresses: Bool = true,
+        _ body: (Client) async throws -> Int32
+    ) async throws -> Int32 {
+        let choice = try ClusterChoice(
+            profile: command.textIfGiven("profile"), bootstrap: command.textIfGiven("bootstrap"),
+            file: command.textIfGiven(propertiesName), pairs: command.texts("client-property"))
+        let properties = choice.properties
         let hasID = command.has("client-id")
         var configuration = try properties.configuration(
-            bootstrapServers: bootstrapServers(command.textIfGiven("bootstrap"), properties),
+            bootstrapServers: choice.bootstrapServers,
             clientID: (hasID ? nil : properties.clientID) ?? command.text("client-id"))
         let milliseconds = max(1, command.duration("timeout").wholeMilliseconds)
         configuration.apiMilliseconds = milliseconds
@@ -75,13 +85,17 @@ enum ClientOptions {
                 "no broker can be reached: \(attempts.joined(separator: ", ")); trying again for \(span)")
         }
         let client = try Client(configuration)
+        let watch = watchesAddresses ? AddressWatch(client) : nil
         return try await MissingPermission.user.withValue(FailureCause.user(configuration, properties)) {
             do {
-                let value = try await body(client)
+                let status = try await body(client)
+                if status != 0 { await watch?.waitForCheck() }
                 await client.close()
-                return value
+                return status
             } catch {
+                if (error as? ClientError)?.recovery == .retry { watch?.startCheck() }
                 let explained = await FailureCause.explaining(error, client)
+                await watch?.waitForCheck()
                 await client.close()
                 throw explained
             }
@@ -102,29 +116,6 @@ enum ClientOptions {
             if !isClean, let finding = await Admin(client).lostMajority() { Terminal.complain(finding.line) }
             return isClean ? 0 : 1
         }
-    }
-
-    /// - Parameters:
-    ///   - file: the value of `--config`; nil uses the environment.
-    ///   - pairs: the values of `-X`.
-    static func properties(file: String? = nil, _ pairs: [String] = []) throws(ClientError)
-        -> ClientProperties
-    {
-        var properties = ClientProperties()
-        if let path = file ?? environment(propertiesVariable) { try properties.read(file: path) }
-        for pair in pairs { try properties.set(pair) }
-        return properties
-    }
-
-    /// - Parameter given: the value of `--bootstrap`; nil uses the properties, else the environment, else the
-    ///   default.
-    static func bootstrapServers(_ given: String?, _ properties: ClientProperties) -> [String] {
-        if given == nil, let servers = properties.bootstrapServers { return servers }
-        return (given ?? environment(variable) ?? defaultBootstrap).split(separator: ",").map(String.init)
-    }
-
-    private static func environment(_ name: String) -> String? {
-        ProcessEnvironment.value(name).flatMap { $0.isEmpty ? nil : $0 }
     }
 }
 

@@ -44,7 +44,8 @@ extension Subcommand {
             TokenCommand.command, AclCommand.command, TLSCommand.command, TransactionsCommand.command,
             LogDirectoriesCommand.command, BackupCommand.command, RestoreCommand.command, UpCommand.command,
             ChaosCommand.command, BucketCommand.command, MigrateCommand.command, MirrorCommand.command,
-            CompletionCommand.command(program), HelpCommand.command(program), HelpCommand.version(program),
+            ProfileCommand.command, CompletionCommand.command(program), HelpCommand.command(program),
+            HelpCommand.version(program),
         ]
     }
 }

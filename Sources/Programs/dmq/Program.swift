@@ -22,8 +22,8 @@ enum Program {
             CommandExample("dmq consume events --exit", "prints all records, then exits"),
         ],
         notes: [
-            "The broker is found by --bootstrap, else by the environment variable DMQ_BOOTSTRAP, else at "
-                + "127.0.0.1:9092.",
+            "The broker is found by --bootstrap, else by the environment variable DMQ_BOOTSTRAP, else in "
+                + "the current profile, else at 127.0.0.1:9092.",
             "Options have the names of Kafka's tools as well: --bootstrap-server, --topic, --group, "
                 + "--replication-factor, --max-messages.",
             "Exit status: 0 success, 1 failure, 2 wrong usage.",
@@ -31,6 +31,7 @@ enum Program {
 
     /// - Returns: the exit status.
     static func run(_ arguments: [String]) async -> Int32 {
+        let arguments = RpkHabits.translate(arguments)
         do {
             switch try parse(arguments) {
             case .help(let text):
@@ -46,7 +47,9 @@ enum Program {
             // The reader of the output has closed it, as `head` does.
             return 0
         } catch {
-            if let advice = KafkaOptions.advice(error, command: arguments.first) {
+            if let advice = KafkaOptions.advice(error, command: arguments.first)
+                ?? RpkHabits.advice(error, arguments: arguments)
+            {
                 Terminal.complain(advice)
             } else {
                 Terminal.complain(about: error)

@@ -31,7 +31,9 @@ enum ClusterCommand {
                     try await ExportRun(command, client).run()
                 }
             case .health:
-                try await ClientOptions.withClient(command) { try await ClusterHealth.run(command, $0) }
+                try await ClientOptions.withClient(command, watchesAddresses: false) {
+                    try await ClusterHealth.run(command, $0)
+                }
             case .scrub: try await scrub(command)
             case .balance: try await balance(command)
             case .quorum: try await withAdmin(command, showQuorum)

@@ -16,7 +16,7 @@ enum CompletionCommand {
                 case .bash: CompletionScript(program()).text(.bash)
                 case .zsh: CompletionScript(program()).text(.zsh)
                 case .fish: CompletionScript(program()).text(.fish)
-                case .names: try await names(command.arguments[0])
+                case .names: try await names(command.arguments[0], profile: command.textIfGiven("profile"))
                 }
             try StandardStream.output.write(text)
             return 0
@@ -24,14 +24,14 @@ enum CompletionCommand {
     }
 
     /// The names of a kind, one on each line.
-    private static func names(_ word: String) async throws(CommandLineError) -> String {
+    private static func names(_ word: String, profile: String?) async throws(CommandLineError) -> String {
         guard let kind = NameKind(rawValue: word) else {
             throw .badValue(
                 option: "KIND", value: word,
                 reason: "use \(NameKind.allCases.map(\.rawValue).joined(separator: ", "))")
         }
         // A broker that does not respond only costs the names.
-        let found = (try? await kind.names()) ?? []
+        let found = (try? await kind.names(profile: profile)) ?? []
         // The shell would print control characters, and could not use a name with escapes.
         return found.filter { escapingControls($0) == $0 }.map { $0 + "\n" }.joined()
     }
@@ -50,6 +50,7 @@ enum CompletionCommand {
                 examples: [CommandExample("dmq completion fish | source", "in config.fish")]),
             CommandDescription(
                 name: "names", summary: "Prints names of topics, groups, ...; used by the scripts.",
+                options: [ClientOptions.profile],
                 arguments: CommandArguments(
                     "KIND", count: 1...1, NameKind.allCases.map(\.rawValue).joined(separator: ", "))),
         ])

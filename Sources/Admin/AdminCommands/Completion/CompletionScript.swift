@@ -70,9 +70,12 @@ struct CompletionScript {
         lines += ["    esac", "    case \"$path $previous\" in"] + bashValues + ["    esac"]
         lines += [
             "    if [ -n \"$names\" ] && [ \"${current#-}\" = \"$current\" ]; then",
-            "        broker=$(sed -nE 's/.* (-b|--bootstrap)[= ]+([^ ]+).*/\\2/p' <<<\"$COMP_LINE\")",
+            "        broker=$(sed -nE 's/.* (-b|--bootstrap[a-z-]*|--brokers)[= ]+([^ ]+).*/\\2/p' \\",
+            "            <<<\"$COMP_LINE\")",
+            "        local profile=\"$(sed -nE 's/.* --profile[= ]+([^ ]+).*/\\1/p' <<<\"$COMP_LINE\")\"",
             "        words=\"$words $(DMQ_BOOTSTRAP=\"${broker:-$DMQ_BOOTSTRAP}\" \"${COMP_WORDS[0]}\" \\",
-            "            completion names \"$names\" 2>/dev/null | sed \"s/\\$/$equals/\")\"", "    fi",
+            "            completion names \"$names\" ${profile:+\"--profile=$profile\"} 2>/dev/null |",
+            "            sed \"s/\\$/$equals/\")\"", "    fi",
             "    COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))",
             "    [ -z \"$paths\" ] || [ \"${current#-}\" != \"$current\" ] ||",
             "        COMPREPLY=($(compgen -f -- \"$current\"))",

@@ -5,7 +5,7 @@ import SystemIO
 
 /// Names that the completion scripts offer as arguments and values.
 enum NameKind: String, CaseIterable {
-    case topics, groups, brokers, settings, quotas, operations
+    case topics, groups, brokers, settings, quotas, operations, profiles
     case topicSettings = "topic-settings"
     case brokerSettings = "broker-settings"
 
@@ -17,7 +17,8 @@ enum NameKind: String, CaseIterable {
         "request_percentage",
     ]
 
-    func names() async throws -> [String] {
+    /// - Parameter profile: the one on the command line that is being completed.
+    func names(profile: String?) async throws -> [String] {
         switch self {
         case .topicSettings: return SettingTable.topicSettings.map(\.name).sorted()
         case .brokerSettings: return SettingTable.brokerSettings.map(\.name).sorted()
@@ -26,14 +27,14 @@ enum NameKind: String, CaseIterable {
             return NameSet(all.map(\.name) + GroupSetting.all.map(\.name)).sorted()
         case .quotas: return Self.quotaNames
         case .operations: return AclArguments.operationNames
-        case .topics, .groups, .brokers: return try await clusterNames()
+        case .profiles: return try ProfileStore.read().profiles.map(\.name)
+        case .topics, .groups, .brokers: return try await clusterNames(ClusterChoice(profile: profile))
         }
     }
 
-    private func clusterNames() async throws -> [String] {
-        let properties = try ClientOptions.properties()
-        var configuration = try properties.configuration(
-            bootstrapServers: ClientOptions.bootstrapServers(nil, properties), clientID: "dmq")
+    private func clusterNames(_ choice: ClusterChoice) async throws -> [String] {
+        var configuration = try choice.properties.configuration(
+            bootstrapServers: choice.bootstrapServers, clientID: "dmq")
         configuration.apiMilliseconds = Self.timeoutMilliseconds
         configuration.requestMilliseconds = Self.timeoutMilliseconds
         configuration.connectMilliseconds = Self.timeoutMilliseconds
@@ -67,6 +68,7 @@ enum NameKind: String, CaseIterable {
         let isAssignment = placeholder == "KEY=VALUE"
         switch placeholder {
         case _ where placeholder.hasPrefix("TOPIC"): return (.topics, false)
+        case "PROFILE": return (.profiles, false)
         case "GROUP": return (.groups, false)
         case AclArguments.placeholder: return (.operations, false)
         case "ID" where option == "broker" || path.first == "broker": return (.brokers, false)

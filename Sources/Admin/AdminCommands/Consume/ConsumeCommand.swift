@@ -39,7 +39,7 @@ enum ConsumeCommand {
                 "last", .integer(1...Int.max), placeholder: "NUMBER",
                 summary: "begin this number of records before the end of each partition"),
             CommandOption(
-                "count", short: "n", aliases: ["max-messages"], .integer(1...Int.max),
+                "count", short: "n", aliases: ["max-messages", "num"], .integer(1...Int.max),
                 summary: "exit after this number of records"),
             CommandOption(
                 "exit", short: "e", .flag, summary: "exit after all records that exist at the start"),
@@ -53,7 +53,9 @@ enum ConsumeCommand {
             CommandOption(
                 "format", short: "f", .text, default: "%v\\n",
                 summary: "how to print a record: \(RecordFormatter.help)"),
-            CommandOption("committed", .flag, summary: "skip records of open and aborted transactions"),
+            CommandOption(
+                "committed", aliases: ["read-committed"], .flag,
+                summary: "skip records of open and aborted transactions"),
             CommandOption("no-checksums", .flag, summary: "do not verify the checksums of batches"),
         ],
         arguments: CommandArguments(
@@ -137,11 +139,15 @@ struct ConsumeOptions {
         if let count = command.integerIfGiven("last") { return .last(Int64(count)) }
         if let time = MomentOption.start(command, "from-time") { return .timestamp(time) }
         switch command.text("from") {
-        case "beginning", "earliest": return .earliest
-        case "end", "latest": return .latest
+        case "beginning", "earliest", "start", "oldest": return .earliest
+        case "end", "latest", "newest": return .latest
         case let text:
             guard let number = Int64(text) else {
-                throw .badValue(option: "--from", value: text, reason: "use beginning, end or an offset")
+                // rpk writes times as @TIME, and ranges as FIRST:END.
+                let more =
+                    text.contains { "@:".contains($0) } ? "; see also --from-time, --exit and --count" : ""
+                throw .badValue(
+                    option: "--from", value: text, reason: "use beginning, end or an offset" + more)
             }
             return number < 0 ? .last(number == .min ? .max : -number) : .offset(Offset(number))
         }

@@ -19,7 +19,7 @@ enum HelpCommand {
             if let directory = command.textIfGiven("man-pages") {
                 return try writePages(directory, program())
             }
-            return try show(command.arguments + ["--help"], program())
+            return try show(RpkHabits.translate(command.arguments) + ["--help"], program())
         }
     }
 
