@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import shutil
 
 import kubernetes_validate
 import pytest
@@ -31,10 +32,10 @@ def helm(system, values, *command):
     return system.run(conda_program("helm"), *command, CHART, "--namespace", "prod", "--values", file)
 
 
-def render(system, values):
+def render(system, values, *options):
     """The chart's objects by kind and name."""
-    assert helm(system, values, "lint", "--strict").status == 0
-    rendered = helm(system, values, "template", "shop")
+    assert helm(system, values, "lint", "--strict", *options).status == 0
+    rendered = helm(system, values, "template", "shop", *options)
     assert rendered.status == 0
     objects = [item for item in yaml.safe_load_all(rendered.output) if item]
     for item in objects:
@@ -242,8 +243,86 @@ def test_settings_restart_the_pods_and_more_replicas_do_not(system):
         ({"external": {"type": "LoadBalancer", "allowAnonymous": True}}, "a name for each node"),
         ({"replicas": 2}, "voters must be"),
         ({"settings": {"listeners": "PLAINTEXT://:1"}}, "the chart sets listeners"),
+        ({"settings": {"node": {"id": 1}}}, "the chart sets node.id"),
+        ({"settings": {"log.cleanup.policy": [{"compact": True}]}}, "log.cleanup.policy"),
+        ({"scram": {"enable": True}}, "'enable' not allowed"),
+        ({"tls": {"secret": "certificate"}}, "'secret' not allowed"),
+        ({"replicaCount": 5}, "'replicaCount' not allowed"),
+        ({"resources": {"limit": {"cpu": 1}}}, "'limit' not allowed"),
+        ({"env": {"DMQ_LANES": 2}}, "want null or array"),
+        ({"external": {"type": "NodePort", "allowAnonymous": "false"}}, "allowAnonymous"),
     ],
 )
 def test_values_that_cannot_work_are_refused(system, values, message):
     refused = helm(system, values, "template", "shop")
     assert refused.status != 0 and message in refused.output
+
+
+def test_settings_are_rendered_from_every_form_of_value(system):
+    # The value in the file, and what server.properties must have.
+    cases = {
+        "log.retention.hours": (1, "720"),
+        "log.retention.bytes": (10**12, "1000000000000"),
+        "log.flush.interval.messages": (2**63 - 1, "9223372036854775807"),
+        "log.cleaner.min.cleanable.ratio": (0.25, "0.25"),
+        "log.cleanup.policy": (["compact", "delete"], "compact,delete"),
+        "auto.create.topics.enable": (False, "false"),
+        "super.users": (["User:CN=a,O=b", "User:c"], "User:node;User:admin;User:CN=a,O=b;User:c"),
+        "zero": (0, "0"),
+        "empty": ("", ""),
+        "pattern": (r"^CN=(\w+)\.user$", r"^CN=(\\w+)\\.user$"),
+        "escapes": (r"\\w\n\u00e4\=", r"\\w\n\u00e4\="),
+        "last.backslash": ("a\\", r"a\\"),
+        "lines": ("a\r\n  b\nnode.id=7\n", r"a\r\n  b\nnode.id=7"),
+        "continued": ("a \\\n  b\n", "a b"),
+    }
+    values = {"scram": {"enabled": True}, "settings": {key: given for key, (given, _) in cases.items()}}
+    objects = render(system, values, "--set=settings.log.retention.hours=720")
+    lines = objects["ConfigMap", "shop-dmq"]["data"]["server.properties"].splitlines()
+    for key, (_, expected) in cases.items():
+        assert [line for line in lines if line.startswith(f"{key}=")] == [f"{key}={expected}"]
+
+
+def test_a_node_reads_the_settings_as_they_were_given(system):
+    rules = "RULE:^CN=(\\w+)$/$1/,\nDEFAULT"
+    settings = {"log": {"retention": {"hours": 720}}, "ssl.principal.mapping.rules": rules}
+    release = Release(system, {"replicas": 1, "voters": 1, "settings": settings})
+    release.install()
+    listed = release.dmq("config", "list", "--broker", 1, "--json")
+    assert json.dumps(rules) in listed and '"720"' in listed
+
+
+def test_annotations_labels_and_variables_become_strings(system):
+    maps = ["podAnnotations", "nodeSelector", "external.annotations", "serviceMonitor.labels"]
+    options = [f"--set={name}.example.com/port=9092" for name in maps]
+    options += ["--set=env[0].name=DMQ_LANES,env[0].value=2,tolerations[0].key=a,tolerations[0].value=true"]
+    objects = render(system, EVERYTHING | {"image": {"tag": 20260101}}, *options)
+    pod = objects["StatefulSet", "shop-dmq"]["spec"]["template"]
+    for found in (
+        pod["metadata"]["annotations"],
+        pod["spec"]["nodeSelector"],
+        objects["Service", "shop-dmq-0-external"]["metadata"]["annotations"],
+        objects["ServiceMonitor", "shop-dmq"]["metadata"]["labels"],
+    ):
+        assert found["example.com/port"] == "9092"
+    assert pod["spec"]["tolerations"] == [{"key": "a", "value": "true"}]
+    for container in pod["spec"]["initContainers"] + pod["spec"]["containers"]:
+        assert container["image"] == "dmq:20260101"
+        assert {"name": "DMQ_LANES", "value": "2"} in container["env"]
+
+
+def test_the_schema_accepts_quoted_and_empty_values(system):
+    values = {"replicas": "5", "scram": {"enabled": "true"}, "tls": {"secretName": None}, "settings": None}
+    values |= {"env": None, "resources": {"limits": None}, "global": {"region": "north"}}
+    assert render(system, values)["StatefulSet", "shop-dmq"]["spec"]["replicas"] == 5
+
+
+def test_the_chart_works_as_a_subchart(system):
+    parent = system.new_path("parent")
+    shutil.copytree(CHART, parent / "charts/dmq")
+    dependency = {"name": "dmq", "version": "*", "condition": "dmq.enabled"}
+    chart = {"apiVersion": "v2", "name": "parent", "version": "1.0.0", "dependencies": [dependency]}
+    (parent / "Chart.yaml").write_text(yaml.safe_dump(chart))
+    command = [conda_program("helm"), "template", parent, "--set=global.region=north,dmq.enabled=true"]
+    assert "num.partitions=6" in system.run(*command, "--set=dmq.settings.num.partitions=6").output
+    assert system.run(*command, "--set=dmq.scram.enable=true").status != 0

@@ -11,6 +11,7 @@ replicas: 3
 voters: 3
 
 # Settings of all nodes, as in server.properties. A change restarts the nodes one after the other.
+# Keys can be dotted or nested, and a value can be a list.
 #   num.partitions: 6
 #   log.retention.hours: 72
 settings: {}

@@ -46,13 +46,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- $own := list "node.id" "process.roles" "log.dirs" "listeners" "advertised.listeners" "controller.quorum.voters"
   "listener.security.protocol.map" "inter.broker.listener.name" -}}
-{{- range $key, $_ := .Values.settings -}}
+{{- range $key, $_ := include "dmq.flat" .Values.settings | fromJson -}}
 {{- if has $key $own }}{{ fail (printf "the chart sets %s; remove it from settings" $key) }}{{ end -}}
 {{- end -}}
 {{- end -}}
 
 {{/* The settings that are the same on all nodes. */}}
 {{- define "dmq.settings" -}}
+{{- $settings := include "dmq.flat" .Values.settings | fromJson -}}
 {{- $listeners := dict "NODES" 9093 "CLIENTS" 9092 "EXTERNAL" 9094 -}}
 {{- $addresses := list }}{{ $protocols := list }}{{ $voters := list -}}
 {{- range concat (list "NODES" "CLIENTS") (ternary (list "EXTERNAL") list (ne .Values.external.type "")) -}}
@@ -75,18 +76,17 @@ ssl.truststore.location=/etc/dmq/tls/ca.crt
 {{- end }}
 {{- if .Values.scram.enabled }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:node;User:admin{{ with get .Values.settings "super.users" }};{{ . }}{{ end }}
+super.users=User:node;User:admin{{ with get $settings "super.users" }};{{ include "dmq.property" . }}{{ end }}
 {{- end }}
-{{- range $key, $value := .Values.settings }}
+{{- range $key, $value := $settings }}
 {{- if not (and $.Values.scram.enabled (eq $key "super.users")) }}
-{{- /* Numbers in values are floats, which would be printed as 6.048e+08. */}}
-{{ $key }}={{ if kindIs "float64" $value }}{{ toJson $value }}{{ else }}{{ $value }}{{ end }}
+{{ $key }}={{ include "dmq.property" $value }}
 {{- end }}
 {{- end }}
 {{- end -}}
 
 {{- define "dmq.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+image: "{{ .Values.image.repository }}:{{ include "dmq.text" .Values.image.tag }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 resources: {{ toJson .Values.resources }}
 securityContext:

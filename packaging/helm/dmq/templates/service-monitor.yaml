@@ -16,7 +16,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ $name }}
   labels: {{- include "dmq.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with include "dmq.flat" .Values.serviceMonitor.labels | fromJson }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   # The job is "dmq".
   jobLabel: app.kubernetes.io/name

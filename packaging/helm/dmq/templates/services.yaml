@@ -32,7 +32,7 @@ kind: Service
 metadata:
   name: {{ $name }}-{{ . }}-external
   labels: {{- include "dmq.labels" $ | nindent 4 }}
-  annotations: {{ toJson $external.annotations }}
+  annotations: {{ include "dmq.flat" $external.annotations }}
 spec:
   type: {{ $external.type }}
   # A node can lead partitions while it still catches up with others.

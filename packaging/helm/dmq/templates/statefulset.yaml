@@ -21,7 +21,7 @@ spec:
       labels: {{- include "dmq.labels" . | nindent 8 }}
       annotations:
         checksum/settings: {{ print (include "dmq.settings" .) (.Files.Get "files/prepare.sh") | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with include "dmq.flat" .Values.podAnnotations | fromJson }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
@@ -29,8 +29,8 @@ spec:
       # Time to move leaders to other nodes and to close the logs.
       terminationGracePeriodSeconds: 60
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      nodeSelector: {{ include "dmq.flat" .Values.nodeSelector }}
+      tolerations: {{- include "dmq.withTextValues" .Values.tolerations | nindent 8 }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10092
@@ -80,7 +80,7 @@ spec:
             - name: EXTERNAL_PORT
               value: {{ ternary $external.firstNodePort $external.port (eq $external.type "NodePort") | quote }}
             {{- end }}
-            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- with .Values.env }}{{ include "dmq.withTextValues" . | nindent 12 }}{{ end }}
           volumeMounts: {{- include "dmq.mounts" . | nindent 12 }}
             - {name: chart, mountPath: /etc/dmq/chart, readOnly: true}
             {{- if .Values.scram.enabled }}
@@ -101,7 +101,7 @@ spec:
               value: $(POD_NAME).{{ include "dmq.domain" . }}:9092
             - name: DMQ_CONFIG
               value: /run/dmq/client.properties
-            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- with .Values.env }}{{ include "dmq.withTextValues" . | nindent 12 }}{{ end }}
           ports:
             - {name: clients, containerPort: 9092}
             - {name: nodes, containerPort: 9093}
