@@ -62,7 +62,8 @@ class Release:
         self.pods, self.claims = [], []
         for number in range(self.set["replicas"]):
             name = f"shop-dmq-{number}"
-            self.pods.append(self.host.add(name, f"{name}.{self.set['serviceName']}.prod.svc", BOOTSTRAP))
+            short = f"{name}.{self.set['serviceName']}"
+            self.pods.append(self.host.add(name, short, f"{short}.prod.svc", BOOTSTRAP))
             self.claims.append(self.host.volume())
             (self.claims[-1] / "lost+found").mkdir()
         for service in (item["spec"] for (kind, _), item in self.objects.items() if kind == "Service"):
@@ -200,6 +201,11 @@ def test_tls_users_racks_access_from_outside_and_metrics_work_together(system):
     assert "dmq_build_info" not in release.host.run(*scrape).output
     release.dmq("acl", "add", "metrics", "describe", "cluster")
     assert "dmq_build_info" in release.host.run(*scrape).output
+
+    # The preStop hook finds the other voters ready through TLS, without a password.
+    hook = release.spec["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
+    stopped = release.pods[0].run(*(word.replace(">>/proc/1/fd/2", "") for word in hook))
+    assert (stopped.status, stopped.output) == (0, "")
 
     # A voter that has run is not formatted again.
     release.pods[1].stop()

@@ -21,6 +21,18 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  name: dmq-ready
+  labels: {app: dmq}
+spec:
+  # Resolves to the pods that are ready and not being deleted, for the preStop hook.
+  clusterIP: None
+  selector: {app: dmq}
+  ports:
+    - {name: kafka, port: 9092, targetPort: kafka}
+---
+apiVersion: v1
+kind: Service
+metadata:
   name: dmq-bootstrap
   labels: {app: dmq}
 spec:
@@ -59,8 +71,8 @@ spec:
         prometheus.io/port: "9092"
         prometheus.io/path: /metrics
     spec:
-      # Time to move leaders to other nodes and to close the logs.
-      terminationGracePeriodSeconds: 60
+      # Time to wait for other voters, to move leaders to other nodes, and to close the logs.
+      terminationGracePeriodSeconds: 86400
       securityContext:
         runAsNonRoot: true
         runAsUser: 10092
@@ -99,17 +111,80 @@ spec:
             httpGet: {path: /health/live, port: kafka}
             periodSeconds: 2
             failureThreshold: 300
+            terminationGracePeriodSeconds: 60
           livenessProbe:
             httpGet: {path: /health/live, port: kafka}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            # A node that hangs is killed without the long wait for other voters.
+            terminationGracePeriodSeconds: 60
           # Succeeds once the node has found the quorum and its replicas are in sync, so a rolling restart
           # takes the next pod only then. It keeps succeeding when other pods fail. The log says what it waits for.
           readinessProbe:
             httpGet: {path: /health/ready, port: kafka}
             periodSeconds: 5
             timeoutSeconds: 5
+          # An update can delete this pod while a pod with a lower number is down.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - /bin/bash
+                  - -c
+                  - |
+                    #!/bin/bash
+                    # The preStop hook: keeps a node running while another voter is down (docs/decisions/0064).
+                    # Arguments: the StatefulSet's name, the number of voters, and the scheme and port of a listener.
+                    name=$1 voters=$2 scheme=$3 port=$4
+                    ordinal=${HOSTNAME##*-}
+
+                    # Prints the address of a node, and fails unless the node is ready.
+                    probe() {
+                        curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null \
+                            --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready"
+                    }
+
+                    # Prints the first voter to wait for. Of two deleted pods, the lower one stops first.
+                    missing_voter() {
+                        local voter address
+                        for ((voter = 0; voter < voters; voter++)); do
+                            ((voter != ordinal)) || continue
+                            if address=$(probe "$name-$voter.$name"); then
+                                ((voter < ordinal)) || continue
+                                [[ $'\n'$staying != *$'\n'"$address "* ]] || continue
+                            fi
+                            echo "$name-$voter"
+                            return
+                        done
+                    }
+
+                    reported='' failures=0
+                    while [ ! -e /dev/shm/stop-now ]; do
+                        # The addresses of the pods that are ready and not being deleted.
+                        staying=$(getent ahosts "$name-ready")
+                        missing=$(missing_voter)
+                        [ -n "$missing" ] || break
+                        # Waiting is useless if all pods stop, or if this node is not ready itself.
+                        # One failure is not enough to conclude that: a DNS query can be lost.
+                        if [ -n "$staying" ] && probe localhost >/dev/null; then
+                            failures=0
+                        elif ((++failures == 5)); then
+                            break
+                        fi
+                        # Kubernetes discards the output of a hook, so write to the node's log.
+                        [ "$missing" = "$reported" ] ||
+                            echo "preStop: waiting for the voter $missing; to stop anyway," \
+                                "run: kubectl exec $HOSTNAME -- touch /dev/shm/stop-now" >>/proc/1/fd/2
+                        reported=$missing
+                        sleep 1
+                    done
+                    rm -f /dev/shm/stop-now
+                  - wait-for-voters
+                  - dmq
+                  - "3"
+                  - http
+                  - "9092"
           resources:
             requests: {cpu: 250m, memory: 256Mi}
             limits: {memory: 2Gi}

@@ -9,6 +9,8 @@ image:
 replicas: 3
 # The first nodes also vote in the controller quorum. Do not change this after the installation.
 voters: 3
+# A deleted pod keeps running while another voter is down. After this time Kubernetes kills it.
+terminationGracePeriodSeconds: 86400
 
 # Settings of all nodes, as in server.properties. A change restarts the nodes one after the other.
 # Keys can be dotted or nested, and a value can be a list.

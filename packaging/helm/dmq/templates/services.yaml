@@ -18,6 +18,18 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  name: {{ $name }}-ready
+  labels: {{- include "dmq.labels" . | nindent 4 }}
+spec:
+  # Resolves to the pods that are ready and not being deleted, for the preStop hook.
+  clusterIP: None
+  selector: {{- include "dmq.selector" . | nindent 4 }}
+  ports:
+    - {name: nodes, port: 9093, targetPort: nodes}
+---
+apiVersion: v1
+kind: Service
+metadata:
   name: {{ $name }}-bootstrap
   labels: {{- include "dmq.labels" . | nindent 4 }}
 spec:

@@ -11,7 +11,8 @@ spec:
   # The first node waits for a majority: it cannot become ready before the second one starts.
   podManagementPolicy: Parallel
   # Replaces one pod at a time, and the next only when the readiness probe has passed.
-  updateStrategy: {type: RollingUpdate}
+  # Without the partition, a broken pod that is deleted during an update would get the old revision again.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   # Time for clients to find the restarted node before another one stops.
   minReadySeconds: 5
   selector:
@@ -26,8 +27,8 @@ spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Time to move leaders to other nodes and to close the logs.
-      terminationGracePeriodSeconds: 60
+      # Time to wait for other voters, to move leaders to other nodes, and to close the logs.
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 86400 | int }}
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ include "dmq.flat" .Values.nodeSelector }}
       tolerations: {{- include "dmq.withTextValues" .Values.tolerations | nindent 8 }}
@@ -112,12 +113,28 @@ spec:
           startupProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/live") | nindent 12 }}
             periodSeconds: 2
             failureThreshold: 300
+            terminationGracePeriodSeconds: 60
           livenessProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/live") | nindent 12 }}
             periodSeconds: 10
             failureThreshold: 6
+            # A node that hangs is killed without the long wait for other voters.
+            terminationGracePeriodSeconds: 60
           # Passes once the node has found the quorum and its replicas are in sync.
           readinessProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/ready") | nindent 12 }}
             periodSeconds: 5
+          # An update can delete this pod while a pod with a lower number is down.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - /bin/bash
+                  - -c
+                  - | {{- .Files.Get "files/wait-for-voters.sh" | trim | nindent 20 }}
+                  - wait-for-voters
+                  - {{ $name }}
+                  - {{ .Values.voters | quote }}
+                  - {{ if .Values.tls.secretName }}https{{ else }}http{{ end }}
+                  - "9093"
           volumeMounts: {{- include "dmq.mounts" . | nindent 12 }}
       volumes:
         - name: run
