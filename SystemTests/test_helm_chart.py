@@ -162,7 +162,7 @@ def test_each_restarted_pod_is_in_sync_when_it_is_ready(system):
         exchange(client, f"{BOOTSTRAP}:9092,shop-dmq-{(number + 1) % 3}:9092", "events")
         release.start(number)
         release.wait_until_ready(number)
-        listed = client.run("kcat", "-q", "-b", f"{pod.name}:9092", "-L", "-J", "-t", "events").output
+        listed = client.run_client("kcat", "-q", "-b", f"{pod.name}:9092", "-L", "-J", "-t", "events").output
         for partition in json.loads(listed)["topics"][0]["partitions"]:
             assert {"id": number + 1} in partition["isrs"]
     assert len(release.dmq("consume", "events", "--exit").split()) == 9

@@ -32,6 +32,8 @@ class Cluster:
         self.system, self.host = system, Host(system)
         self.nodes = {f"dmq-{number}": self.host.add(f"dmq-{number}") for number in range(3)}
         self.claims = {name: self.host.volume() for name in self.nodes}
+        for node in self.nodes.values():
+            node.path("/etc/host.conf").write_text("multi on\n")
         self.hooks = {}
         # Pods whose containers cannot start.
         self.broken = set()
@@ -102,9 +104,9 @@ class Cluster:
                     name = f"{endpoint['hostname']}.{service}" if "hostname" in endpoint else service
                     lines.append(f"{endpoint['addresses'][0]} {name} {name}.default.svc")
         for node in self.nodes.values():
-            for file, text in {"host.conf": "multi on", "hosts": "\n".join(lines)}.items():
-                node.path("/etc/new").write_text(text + "\n")
-                node.path("/etc/new").replace(node.path(f"/etc/{file}"))
+            # The file is mounted and in use, so it is overwritten without a change of its size.
+            with node.hosts.open("r+") as file:
+                file.write("\n".join(lines).ljust(1000, "\n"))
 
     def start_pod(self, node, spec):
         volumes = {"data": self.claims[node.name], "run": self.host.volume()}
@@ -113,7 +115,7 @@ class Cluster:
         fields = {"metadata.name": node.name, "metadata.namespace": "default"}
         for container in spec.get("initContainers", []) + spec["containers"]:
             node.mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"]}
-            node.environment = {"HOSTNAME": node.name}
+            node.environment = {}
             for item in container["env"]:
                 value = item.get("value") or fields.get(item["valueFrom"]["fieldRef"]["fieldPath"], "")
                 node.environment[item["name"]] = value.replace("$(POD_NAME)", node.name)
@@ -127,7 +129,7 @@ class Cluster:
         if node.is_running() and lifecycle:
             if node.name not in self.hooks:
                 hook = self.hooks[node.name] = copy.copy(node)
-                # The containers have no process namespace, so process 1 is not the node.
+                # The hook has a log of its own here, because only root can open the node's.
                 command = lifecycle["preStop"]["exec"]["command"]
                 hook.command = [word.replace(">>/proc/1/fd/2", "") for word in command]
                 hook.start()
