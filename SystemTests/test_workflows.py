@@ -1,6 +1,7 @@
 """Every test runs in a workflow. For Swift tests, tools/test itself fails if a suite or a test is skipped."""
 
 import re
+import shutil
 import sys
 
 import pytest
@@ -68,3 +69,67 @@ def test_no_module_imports_a_test_module():
     assert [
         file.name for file in MODULES if re.search(r"^ *(from|import) test_", file.read_text(), re.M)
     ] == []
+
+
+def test_the_release_workflow_builds_from_a_tag_and_cannot_publish():
+    text = (ROOT / ".github/workflows/release.yml").read_text()
+    workflow = yaml.load(text, yaml.BaseLoader)
+    (job,) = workflow["jobs"].values()
+    assert workflow["on"] == {"push": {"tags": ["v[0-9]*"]}}
+    assert workflow["permissions"] == {"contents": "read"}
+    assert "permissions" not in job and "secrets." not in text
+    *_, build, upload = job["steps"]
+    assert build["run"] == f'tools/release "$GITHUB_REF_NAME" --output {upload["with"]["path"]}'
+
+
+def test_the_chart_has_the_version_of_dmq(system):
+    chart = yaml.safe_load((ROOT / "packaging/helm/dmq/Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == system.run(system.dmq, "--version").output.split()[1]
+
+
+def tagged_checkout(system, tag="v1.2.3", chart="1.2.3", program="1.2.3", image='echo >"$4"', then="true"):
+    """A repository with tools/release, and stand-ins for the tools that it calls."""
+    root = system.new_path("checkout")
+    files = {
+        "packaging/helm/dmq/Chart.yaml": f'version: {chart}\nappVersion: "{chart}"',
+        "archive/bin/dmq": f"echo dmq {program}",
+        "tools/package": 'mkdir "$2" && tar -czf "$2/dmq-1.2.3-linux-test.tar.gz" archive',
+        "tools/image": image,
+        "tools/conda-program": "echo tools/helm",
+        "tools/helm": '[ "$1" = lint ] || echo >"$4/dmq-1.2.3.tgz"',
+    }
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(f"#!/bin/sh\n{text}\n")
+        (root / name).chmod(0o755)
+    shutil.copy(ROOT / "tools/release", root / "tools")
+    commit = "git -c user.name=test -c user.email=test@localhost commit -m test"
+    script = f'cd "$0"; git init; git add .; {commit}; git tag {tag}; {then}'
+    assert system.run("env", "GIT_CONFIG_GLOBAL=/dev/null", "sh", "-ec", script, root).status == 0
+    return root
+
+
+def test_a_release_has_a_checksum_of_each_file_and_is_not_overwritten(system):
+    output = system.new_path("release")
+    command = [tagged_checkout(system) / "tools/release", "v1.2.3", "--output", output]
+    assert system.run(*command).status == 0
+    checked = system.run("env", "--chdir", output, "sha256sum", "--check", "SHA256SUMS")
+    assert checked.output.count(": OK") == len(list(output.glob("dmq*"))) == 3
+    assert "is not empty" in system.run(*command).output
+
+
+@pytest.mark.parametrize(
+    "difference, message",
+    [
+        ({"tag": "v1.2.2"}, "not at the tag v1.2.3"),
+        ({"chart": "1.2.2"}, "Chart.yaml has version 1.2.2"),
+        ({"program": "1.2.2"}, "prints dmq 1.2.2"),
+        ({"then": "touch New.swift"}, "has changes"),
+        ({"image": "echo no image; exit 1"}, "no image"),
+    ],
+)
+def test_a_release_that_is_inconsistent_or_incomplete_leaves_no_files(system, difference, message):
+    root = tagged_checkout(system, **difference)
+    refused = system.run(root / "tools/release", "v1.2.3")
+    assert refused.status == 1 and message in refused.output
+    assert not (root / ".build").exists()

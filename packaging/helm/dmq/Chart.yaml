@@ -2,5 +2,7 @@ apiVersion: v2
 name: dmq
 description: A cluster of dmq, a broker that speaks Kafka's protocol
 type: application
-version: 0.1.0
+# Both are the version of dmq; tools/release checks that.
+version: 0.4.0
+appVersion: "0.4.0"
 kubeVersion: ">=1.25.0-0"
