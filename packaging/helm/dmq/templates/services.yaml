@@ -18,6 +18,18 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  name: {{ $name }}-ready
+  labels: {{- include "dmq.labels" . | nindent 4 }}
+spec:
+  # Resolves to the pods that are ready and not being deleted, for the preStop hook.
+  clusterIP: None
+  selector: {{- include "dmq.selector" . | nindent 4 }}
+  ports:
+    - {name: nodes, port: 9093, targetPort: nodes}
+---
+apiVersion: v1
+kind: Service
+metadata:
   name: {{ $name }}-bootstrap
   labels: {{- include "dmq.labels" . | nindent 4 }}
 spec:
@@ -32,7 +44,7 @@ kind: Service
 metadata:
   name: {{ $name }}-{{ . }}-external
   labels: {{- include "dmq.labels" $ | nindent 4 }}
-  annotations: {{ toJson $external.annotations }}
+  annotations: {{ include "dmq.flat" $external.annotations }}
 spec:
   type: {{ $external.type }}
   # A node can lead partitions while it still catches up with others.
