@@ -62,3 +62,20 @@ def test_one_wrong_address_of_three_is_told_from_a_broker_that_is_down(system):
     assert "quorum" not in output and "at risk" not in output
     cluster.stop(3, kills=True)
     assert "advertises" not in dmq(system, f"cluster health -b {outer[1]} --timeout 6s", status=1)
+
+
+def test_health_names_an_address_that_all_brokers_advertise(system):
+    ports = {node: free_port() for node in (1, 2, 3)}
+
+    class Copied(Cluster):
+        def settings_of(self, node):
+            inside = f"PLAINTEXT://{self.addresses[node]}"
+            return super().settings_of(node) | {
+                "listeners": f"{inside},HOST://127.0.0.1:{ports[node]}",
+                "advertised.listeners": f"{inside},HOST://127.0.0.1:{ports[1]}",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT",
+            }
+
+    Copied(system)
+    output = dmq(system, f"cluster health -b 127.0.0.1:{ports[1]}", status=1)
+    assert f"advertises 127.0.0.1:{ports[1]} (so does another broker)" in output and "quorum" not in output

@@ -31,7 +31,6 @@ public enum KafkaOptions {
         "--under-replicated-partitions": "use dmq cluster health",
         "--unavailable-partitions": "use dmq cluster health",
         "--offset-json-file": "use dmq topic trim", "--zookeeper": "use --bootstrap HOST:PORT",
-        "--ignore-formatted": "nothing is needed: directories with the same IDs are left as they are",
         "--standalone": "nothing is needed: a node without controller.quorum.voters is its own voter",
         "--initial-controllers": "use --set controller.quorum.voters=ID@HOST:PORT,... and --directory-id",
         "--allow-principal": "use dmq acl add USER OPERATION RESOURCE",

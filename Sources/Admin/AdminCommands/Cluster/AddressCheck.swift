@@ -13,6 +13,12 @@ struct AddressCheck {
     init(_ cluster: ClusterDescription, _ admin: Admin, milliseconds: Int64) async {
         let bootstrap = admin.bootstrapAddresses
         let online = cluster.brokers.filter { !$0.isFenced }
+        let byAddress = Dictionary(grouping: online, by: \.endpoint)
+        // At most one broker can respond at an address, and clients cannot tell which one.
+        unreachable = online.filter { byAddress[$0.endpoint]?.count != 1 }.map {
+            UnreachableBroker(id: $0.id, address: "\($0.endpoint)", reason: "so does another broker")
+        }
+        if !unreachable.isEmpty { return }
         var brokers = online.filter { !bootstrap.contains($0.endpoint) }
         if brokers.isEmpty { return }
         contacts = (try? await admin.contacts(at: bootstrap, milliseconds: milliseconds) { _ in true }) ?? []

@@ -26,7 +26,7 @@ struct SettingVariable {
     /// Variables of dmq's clients, of the JVM's scripts and of the images, which are no settings.
     private static let otherNames = [
         "DMQ_BOOTSTRAP", "DMQ_CONFIG", "DMQ_VALGRIND", "DMQ_VERSION", ListenerURL.variable,
-        ImageVariables.imageVariable, "DMQ_PROFILE", "DMQ_PROFILES", "KAFKA_DEBUG",
+        ImageVariables.imageVariable, "DMQ_PROFILE", "KAFKA_DEBUG",
         "KAFKA_ENABLE_KRAFT", "KAFKA_HOME", "KAFKA_PORT", "KAFKA_VERSION",
     ]
     private static let otherPrefixes = ["KAFKA_JMX_", "KAFKA_LOG4J_", "KAFKA_TOOLS_LOG4J_"]
