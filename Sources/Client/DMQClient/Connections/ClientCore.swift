@@ -63,6 +63,9 @@ final class ClientCore: @unchecked Sendable {
 
     // MARK: Connections
 
+    /// Whether a connection to a broker has bytes that its socket has not accepted yet.
+    var hasUnsentBytes: Bool { nodes.values.contains { $0.pendingByteCount > 0 } }
+
     func makeBackoff() -> Backoff {
         Backoff(first: configuration.backoffMilliseconds, longest: configuration.longestBackoffMilliseconds)
     }

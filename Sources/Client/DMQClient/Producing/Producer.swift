@@ -234,6 +234,12 @@ public final class Producer: @unchecked Sendable {
             accumulator.flush(continuation)
             wake()
         }
+        if configuration.acknowledgement == .none {
+            // These records count as done once they are queued, and closing the client would discard them.
+            try? await client.perform { core, completion in
+                SocketDrain(core) { completion(.success(())) }.begin()
+            }
+        }
         if let error = accumulator.takeUnheardError() { throw error }
     }
 
