@@ -1,18 +1,18 @@
 import Base
 internal import ClusterTools
-internal import CommandLineKit
-import DMQClient
-import RecordFormat
+public import CommandLineKit
+public import DMQClient
+public import RecordFormat
 
 /// Topics and partitions on the command line: `events`, `events:0,3`.
-struct PartitionChoice: CustomStringConvertible {
+public struct PartitionChoice: CustomStringConvertible {
     /// The partitions of each topic; nil: all of them.
     let topics: NameDictionary<Set<Int32>?>
 
     /// - Parameters:
     ///   - texts: empty for all topics.
     ///   - option: for the message about a wrong text.
-    init(_ texts: [String], option: String = "--topic") throws(CommandLineError) {
+    public init(_ texts: [String], option: String = "--topic") throws(CommandLineError) {
         var topics: NameDictionary<Set<Int32>?> = [:]
         for text in texts {
             let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
@@ -43,7 +43,7 @@ struct PartitionChoice: CustomStringConvertible {
 
     /// All partitions of the named topics that the choice contains.
     /// - Throws: if a topic, or a partition of it, does not exist.
-    func partitions(_ client: Client) async throws -> [TopicPartition] {
+    public func partitions(_ client: Client) async throws -> [TopicPartition] {
         var partitions: [TopicPartition] = []
         for (name, numbers) in topics {
             let topic = try await client.topic(name)
@@ -58,7 +58,7 @@ struct PartitionChoice: CustomStringConvertible {
         return partitions.inOrder()
     }
 
-    var description: String {
+    public var description: String {
         topics.isEmpty
             ? "any topic"
             : topics.sorted { $0.key < $1.key }.map { name, numbers in

@@ -2,13 +2,13 @@ import Base
 import SystemIO
 
 /// Catches Ctrl-C and SIGTERM, so that a command can end in order. A second signal ends it at once.
-package final class StopRequest: Sendable {
+public final class StopRequest: Sendable {
     private let requested = Locked<String?>(nil)
     private let ended = Locked(false)
     private let threads = WorkerThreads(limit: 1, name: "dmq-signals")
 
     /// - Parameter stop: called on another thread when the signal comes.
-    package init(_ stop: @escaping @Sendable () -> Void) throws {
+    public init(_ stop: @escaping @Sendable () -> Void) throws {
         let signals = try StopSignals.catchAll()
         let (requested, ended) = (requested, ended)
         _ = try threads.submit {
@@ -20,12 +20,12 @@ package final class StopRequest: Sendable {
     }
 
     /// The name of the signal that has come.
-    package var signal: String? { requested.withLock { $0 } }
+    public var signal: String? { requested.withLock { $0 } }
 
     var isRequested: Bool { signal != nil }
 
     /// Stops waiting for signals. Must be called once.
-    package func end() {
+    public func end() {
         ended.withLock { $0 = true }
         // Ends the wait, unless a signal has done so.
         if !isRequested { StopSignals.raise() }

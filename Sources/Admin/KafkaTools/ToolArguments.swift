@@ -1,4 +1,4 @@
-/// A command line, read by the rules of Kafka's parser JOpt Simple: an option has one dash or two and may be
+/// A command line, read as leniently as JOpt Simple can: an option has one dash or two and may be
 /// abbreviated, its value follows `=` or is the next word, and stray words are no error.
 struct ToolArguments: Sendable {
     /// The options in the order of the command line.

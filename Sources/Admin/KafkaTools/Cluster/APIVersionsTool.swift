@@ -1,5 +1,5 @@
 import Base
-import DMQClient
+@_spi(Commands) import DMQClient
 import KafkaProtocol
 
 /// `kafka-broker-api-versions`: lists the brokers and their APIs. Health checks use its exit status.

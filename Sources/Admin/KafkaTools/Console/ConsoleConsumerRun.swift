@@ -1,6 +1,6 @@
 import AdminCommands
 import Base
-import DMQClient
+@_spi(Commands) import DMQClient
 import SystemIO
 
 /// One run of `kafka-console-consumer`. A task reads and prints, while `run` watches for the time-out and for
@@ -106,7 +106,8 @@ final class ConsoleConsumerRun: Sendable {
         guard let topic = options.topic else { return }
         do {
             _ = try await client.topic(topic, mayCreate: options.mayCreateTopic, milliseconds: 500)
-        } catch .unknownPartition {
+        } catch {
+            guard error.isRetriable else { throw error }
             ToolOutput.warn("WARN topic \(topic) does not exist yet")
         }
     }

@@ -41,7 +41,8 @@ struct ConsoleConsumerTool: Sendable {
         // Kafka's consumer never gives up on its brokers.
         connection.configuration.apiMilliseconds = Int64(Int32.max)
         connection.configuration.metadataAgeMilliseconds = metadataAgeMilliseconds
-        try await connection.run { try await ConsoleConsumerRun(options, $0).run() }
+        // The client is not closed here: an abandoned reader may use it until the process ends.
+        try await ConsoleConsumerRun(options, Client(connection.configuration)).run()
     }
 
     private init(_ arguments: ToolArguments, _ properties: ToolProperties) throws {

@@ -34,7 +34,7 @@ extension Admin {
     }
 
     /// All settings of a resource, each with the values that it overrides.
-    package func describeSettingsWithSynonyms(
+    @_spi(Commands) public func describeSettingsWithSynonyms(
         of resource: ConfigResource
     ) async throws(ClientError) -> [ConfigEntry] {
         try await describe(resource, nil, false, synonyms: true)

@@ -1,8 +1,10 @@
-package import KafkaProtocol
+public import KafkaProtocol
 
 extension Admin {
     /// The APIs that a broker serves, with their versions.
-    package func apiVersions(of broker: Int32) async throws(ClientError) -> [APIVersionsResponse.APIVersion] {
+    @_spi(Commands) public func apiVersions(of broker: Int32) async throws(ClientError)
+        -> [APIVersionsResponse.APIVersion]
+    {
         // Later versions only add features, and need the name of the client's software.
         try await ask(
             APIVersionsRequest(), to: .node(broker), versions: 0...2,

@@ -41,7 +41,7 @@ public struct Admin: Sendable {
     }
 
     /// Fails calls whose broker cannot be connected to for this time.
-    package func connecting(forMilliseconds milliseconds: Int64) -> Admin {
+    @_spi(Commands) public func connecting(forMilliseconds milliseconds: Int64) -> Admin {
         var copy = self
         copy.ownLimits.connectMilliseconds = milliseconds
         return copy

@@ -101,13 +101,13 @@ public struct ConfigEntry: Hashable, Sendable {
     public let type: String
     public let documentation: String?
     /// The values at all levels, the effective one first. Only `describeSettingsWithSynonyms` fills it.
-    package let synonyms: [Synonym]
+    @_spi(Commands) public let synonyms: [Synonym]
 
     /// The value of a setting at one level, where it may have another name.
-    package struct Synonym: Hashable, Sendable {
-        package let name: String
-        package let value: String?
-        package let source: String
+    @_spi(Commands) public struct Synonym: Hashable, Sendable {
+        public let name: String
+        public let value: String?
+        public let source: String
     }
 }
 

@@ -248,7 +248,8 @@ extension GroupConsumer: RecordSource {
         return nil
     }
 
-    package func noteHandled() { state.withLock { $0.current = nil } }
+    /// Counts the record at which a loop was left as handled, so that `close` commits it.
+    @_spi(Commands) public func noteHandled() { state.withLock { $0.current = nil } }
 
     func readyRecord() -> ConsumerRecord? {
         let now = now
