@@ -40,8 +40,8 @@ struct GroupReset {
             }
             return .time(Timestamp(time))
         case "by-duration":
-            return .time(
-                Timestamp(SystemClock().wallClockMilliseconds() - (try milliseconds(ofDuration: text))))
+            let age = try milliseconds(ofDuration: text)
+            return .time(Timestamp(SystemClock().wallClockMilliseconds().subtractingSaturated(age)))
         // For --to-current this is the target of partitions without a committed offset.
         default: return .latest
         }
