@@ -66,16 +66,15 @@ def test_one_wrong_address_of_three_is_told_from_a_broker_that_is_down(system):
 
 def test_health_names_an_address_that_all_brokers_advertise(system):
     ports = {node: free_port() for node in (1, 2, 3)}
-
-    class Copied(Cluster):
-        def settings_of(self, node):
-            inside = f"PLAINTEXT://{self.addresses[node]}"
-            return super().settings_of(node) | {
-                "listeners": f"{inside},HOST://127.0.0.1:{ports[node]}",
-                "advertised.listeners": f"{inside},HOST://127.0.0.1:{ports[1]}",
-                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT",
-            }
-
-    Copied(system)
+    cluster = Cluster(system, starts=False)
+    for node in cluster.founders:
+        inner = f"PLAINTEXT://{cluster.addresses[node]}"
+        settings = {
+            "listeners": f"{inner},OUTER://127.0.0.1:{ports[node]}",
+            "advertised.listeners": f"{inner},OUTER://127.0.0.1:{ports[1]}",
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,OUTER:PLAINTEXT",
+        }
+        cluster.launch(node, settings)
+    eventually(lambda: all(map(cluster.is_ready, cluster.founders)) and "well: 3 brokers" in cluster.health())
     output = dmq(system, f"cluster health -b 127.0.0.1:{ports[1]}", status=1)
     assert f"advertises 127.0.0.1:{ports[1]} (so does another broker)" in output and "quorum" not in output

@@ -126,6 +126,10 @@ def test_init_containers_wait_for_the_broker_and_health_checks_do_not(system, ab
         f"{absent.address} (id: 1 rack: null) -> (\n\tProduce(0): "
     )
     assert re.fullmatch(r"Cluster ID: \S{22}\n", absent("cluster cluster-id"))
+    assert absent("cluster list-endpoints").splitlines() == [
+        "ID         HOST      PORT       RACK       STATE      ENDPOINT_TYPE  ",
+        f"1          127.0.0.1 {absent.address.split(':')[1]:10} null       unfenced   broker         ",
+    ]
     too_few = system.run(system.dmq, "ub", "kafka-ready", 2, 1, "-b", absent.address)
     assert too_few.status == 1
 
@@ -142,6 +146,8 @@ def test_a_controller_listener_answers_health_checks(system):
     )
     for words in ["kafka-cluster cluster-id", "kafka-metadata-quorum describe --status"]:
         assert system.run(system.dmq, *words.split(), "--bootstrap-controller", address).status == 0
+    listed = system.run(system.dmq, "kafka-cluster", "list-endpoints", "-C", address).output
+    assert listed.split()[4:] == ["ENDPOINT_TYPE", "1", *address.split(":"), "null", "controller"]
 
 
 def test_lines_become_records_with_keys_and_headers(kafka):

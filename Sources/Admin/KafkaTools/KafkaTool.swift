@@ -19,7 +19,7 @@ public struct KafkaTool: Sendable {
 
     private static let served = [
         TopicsTool.tool, ConsoleProducerTool.tool, ConsoleConsumerTool.tool, APIVersionsTool.tool,
-        ClusterIDTool.tool, QuorumTool.tool, OffsetsTool.tool, ReadinessTool.cub, ReadinessTool.ub,
+        ClusterTool.tool, QuorumTool.tool, OffsetsTool.tool, ReadinessTool.cub, ReadinessTool.ub,
         ConsumerGroupsTool.tool, ConfigsTool.tool, AclsTool.tool,
     ]
 

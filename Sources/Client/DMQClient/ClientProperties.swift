@@ -16,10 +16,10 @@ internal import TextFormats
 /// | `sasl.oauthbearer.*` | where tokens come from |
 /// | `ssl.*`, `enable.ssl.certificate.verification` | see `TLSProperties` |
 public struct ClientProperties: Sendable {
-    private var values: [String: String] = [:]
+    package private(set) var values: [String: String] = [:]
 
     private static let known = ["bootstrap.servers", "client.id"] + SecurityProperties.loginNames
-    private static let allKnown = known + TLSProperties.clientNames
+    package static let allKnown = known + TLSProperties.clientNames
     /// Kafka's own are a few lines.
     private static let maximumFileByteCount = 1 << 20
 

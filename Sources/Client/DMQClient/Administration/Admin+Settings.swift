@@ -162,11 +162,16 @@ extension Admin {
             return try await describeCluster().clusterID
         } catch {
             guard error.code == .mismatchedEndpointType else { throw error }
-            return try await ask(
-                DescribeClusterRequest(endpointType: 2), to: .any,
-                refusal: { Self.failure(.describeCluster, $1, "the cluster", $0.errorCode, $0.errorMessage) },
-                { response, _ in response.clusterID })
+            return try await describeControllers().clusterID
         }
+    }
+
+    /// The cluster, with its controllers in the place of brokers. Only a controller's listener answers.
+    package func describeControllers() async throws(ClientError) -> ClusterDescription {
+        try await ask(
+            DescribeClusterRequest(endpointType: 2), to: .any,
+            refusal: { Self.failure(.describeCluster, $1, "the cluster", $0.errorCode, $0.errorMessage) },
+            { response, _ in ClusterDescription(response) })
     }
 
     /// The cluster and its brokers.
