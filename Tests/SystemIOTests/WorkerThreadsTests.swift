@@ -6,6 +6,32 @@ import Testing
 
 @Suite("Worker threads")
 struct WorkerThreadsTests {
+    @Test(
+        "Old threads end when they are idle, except for the last, and no job is lost",
+        arguments: [0, 2_000_000])
+    func lifetime(_ nanoseconds: UInt64) throws {
+        let workers = WorkerThreads(limit: 4, name: "test", lifetimeNanoseconds: nanoseconds)
+        defer { workers.finish() }
+        let done = Locked(0)
+        for round in 1...50 {
+            let gate = Pause()
+            for _ in 0..<8 {
+                _ = try workers.submit {
+                    gate.wait(nanoseconds: .max)
+                    done.withLock { $0 += 1 }
+                }
+            }
+            #expect(workers.threadCount == 4)
+            gate.end()
+            var isSettled: Bool { workers.threadCount == 1 && done.withLock { $0 } == 8 * round }
+            for _ in 0..<30_000 {
+                if isSettled { break }
+                Pause().wait(nanoseconds: 1_000_000)
+            }
+            try #require(isSettled)
+        }
+    }
+
     @Test("Every job is run once, before finish returns", arguments: [1, 2, 7])
     func allJobs(_ limit: Int) throws {
         let workers = WorkerThreads(limit: limit, name: "test")

@@ -5,12 +5,18 @@ internal import Synchronization
 
 /// A small thread pool for long jobs that must not block a lane: recovery, cleaning and deletion.
 ///
+/// A thread that has reached its lifetime ends as soon as it is idle, unless it is the last one. Otherwise a
+/// node's memory would rise for hours: malloc caches up to 240 KiB of freed blocks for each thread, which pin
+/// their pages until the thread ends.
+///
 /// Call `finish` before releasing the last reference.
 public final class WorkerThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held.
     private let monitor = Monitor()
     private var jobs = Backlog<@Sendable () -> Void>()
-    private var threads: [JoinableThread] = []
+    private var threads: [Int: JoinableThread] = [:]
+    /// The number of threads that were ever started, and the key of the newest.
+    private var startedCount = 0
     private var idleCount = 0
     /// Jobs that are being run.
     private var busyCount = 0
@@ -19,13 +25,19 @@ public final class WorkerThreads: @unchecked Sendable {
     private let queueLimit: Int
     private let name: String
     private let givesWay: Bool
+    private let lifetimeNanoseconds: UInt64
 
     /// - Parameters:
     ///   - limit: the maximum number of threads; they are started on demand.
     ///   - queueLimit: the maximum number of queued jobs, which gives submitters back pressure.
     ///   - name: what ps shows, at most 15 bytes.
     ///   - givesWay: whether the threads run with low CPU and disk priority.
-    public init(limit: Int, queueLimit: Int = 1024, name: String, givesWay: Bool = false) {
+    ///   - lifetimeNanoseconds: long enough that starting threads takes no noticeable time.
+    public init(
+        limit: Int, queueLimit: Int = 1024, name: String, givesWay: Bool = false,
+        lifetimeNanoseconds: UInt64 = 60_000_000_000
+    ) {
+        self.lifetimeNanoseconds = lifetimeNanoseconds
         self.givesWay = givesWay
         self.limit = max(limit, 1)
         self.queueLimit = queueLimit
@@ -42,7 +54,10 @@ public final class WorkerThreads: @unchecked Sendable {
             if isFinishing || jobs.count >= queueLimit { return .success(false) }
             if idleCount <= jobs.count && threads.count < limit {
                 do throws(IOError) {
-                    threads.append(JoinableThread(try PosixThread(name: name) { [self] in work() }))
+                    startedCount += 1
+                    threads[startedCount] = try JoinableThread(name: name) { [self, startedCount] in
+                        work(startedCount)
+                    }
                 } catch {
                     // Those that there are will come to it.
                     if threads.isEmpty { return .failure(error) }
@@ -55,24 +70,31 @@ public final class WorkerThreads: @unchecked Sendable {
         return try answer.get()
     }
 
-    private func work() {
+    private func work(_ key: Int) {
         // Where the kernel does not let it, the thread works all the same.
         if givesWay { _ = dmq_lower_priority() }
+        let end = SystemClock().monotonicNanoseconds() + lifetimeNanoseconds
         var hasRun = false
-        while runNextJob(afterAnother: hasRun) { hasRun = true }
+        while runNextJob(key, until: end, afterAnother: hasRun) { hasRun = true }
     }
 
     /// The job is released on return. An idle thread must not keep its files open.
-    @inline(never) private func runNextJob(afterAnother: Bool) -> Bool {
-        nextJob(afterAnother: afterAnother)?() != nil
+    @inline(never) private func runNextJob(_ key: Int, until end: UInt64, afterAnother: Bool) -> Bool {
+        nextJob(key, until: end, afterAnother: afterAnother)?() != nil
     }
 
-    private func nextJob(afterAnother: Bool) -> (@Sendable () -> Void)? {
+    private func nextJob(_ key: Int, until end: UInt64, afterAnother: Bool) -> (@Sendable () -> Void)? {
         monitor.locked {
             if afterAnother { busyCount -= 1 }
             while (jobs.isEmpty || busyCount >= limit) && !isFinishing {
+                // The last thread stays, so that a pool that has worked once never fails to take a job.
+                let mayEnd = threads.count > 1
+                if mayEnd, SystemClock().monotonicNanoseconds() >= end {
+                    threads.removeValue(forKey: key)?.detach()
+                    return nil
+                }
                 idleCount += 1
-                monitor.wait()
+                if mayEnd { _ = monitor.wait(untilMonotonic: end) } else { monitor.wait() }
                 idleCount -= 1
             }
             guard let job = jobs.removeFirst() else { return nil }
@@ -81,9 +103,10 @@ public final class WorkerThreads: @unchecked Sendable {
         }
     }
 
-    /// How many jobs may be run at once. When it falls, those that are under way go on; threads without work
-    /// stay.
+    /// How many jobs may be run at once. When it falls, those that are under way go on.
     public var threadLimit: Int { monitor.locked { limit } }
+
+    var threadCount: Int { monitor.locked { threads.count } }
 
     /// Sets how many jobs may be run at once from now on.
     public func setThreadLimit(_ limit: Int) {
@@ -108,9 +131,7 @@ public final class WorkerThreads: @unchecked Sendable {
         monitor.locked {
             isFinishing = true
             monitor.wakeAll()
-            let all = threads
-            threads = []
-            return all
+            return Array(exchange(&threads, with: [:]).values)
         }
     }
 
