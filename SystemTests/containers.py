@@ -29,12 +29,14 @@ hostname "$2"
 shift 4
 mount -t proc proc "$root/proc"
 while [ "$1" != -- ]; do
-    [ -e "$root$2" ] || if [ -d "$1" ]; then mkdir -p "$root$2"; else install -D /dev/null "$root$2"; fi
-    mount --rbind "$1" "$root$2"
+    # Seen from outside, an absolute link such as /var/run would lead out of the root.
+    point=$root$(chroot "$root" /usr/bin/realpath -m "$2")
+    [ -e "$point" ] || if [ -d "$1" ]; then mkdir -p "$point"; else install -D /dev/null "$point"; fi
+    mount --rbind "$1" "$point"
     shift 2
 done
 shift
-mkdir -p "$root$directory"
+chroot "$root" /bin/mkdir -p "$directory"
 exec chroot --userspec "$user" "$root" /usr/bin/env --ignore-environment --chdir "$directory" "$@"
 """
 

@@ -64,9 +64,6 @@ class Release:
             name = f"shop-dmq-{number}"
             short = f"{name}.{self.set['serviceName']}"
             self.pods.append(self.host.add(name, short, f"{short}.prod.svc", BOOTSTRAP))
-            # Volumes are mounted from outside the root, where an absolute link would lead elsewhere.
-            self.pods[-1].path("/var/run").unlink()
-            self.pods[-1].path("/var/run").symlink_to("../run")
             self.claims.append(self.host.volume())
             (self.claims[-1] / "lost+found").mkdir()
         for service in (item["spec"] for (kind, _), item in self.objects.items() if kind == "Service"):
