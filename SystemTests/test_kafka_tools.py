@@ -10,6 +10,7 @@ import pytest
 
 from clusters import SMALL_NODES, Cluster
 from harness import SECURED, make_certificates, stores
+from relays import Relay
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
@@ -309,3 +310,23 @@ def test_three_nodes_and_a_stopped_one_are_reported(system):
     )
     kafka("console-producer --topic a --sync", "one\n")
     assert kafka("console-consumer --topic a --partition 0 --from-beginning --max-messages 1") == "one\n"
+
+
+@pytest.mark.parametrize("place", [0, 1])
+def test_a_group_does_not_commit_past_a_damaged_batch(system, place):
+    values = ["first", "second", "third"]
+    with Relay() as relay:
+        listeners = {
+            "listeners": f"PLAINTEXT://127.0.0.1:{relay.broker_port}",
+            "advertised.listeners": f"PLAINTEXT://{relay.address}",
+        }
+        system.broker(SMALL_NODES | listeners)
+        kafka = Tools(system, relay.address)
+        for value in values:
+            kafka("console-producer --topic a", value)
+        word = values[place].encode()
+        relay.respond = lambda request, pass_on: pass_on(request).replace(word, word.upper())
+        read = "console-consumer --topic a --group g --from-beginning --timeout-ms 20000"
+        assert kafka(read).split() == values[:place]
+        del relay.respond
+        assert kafka(f"{read} --max-messages {3 - place}").split() == values[place:]

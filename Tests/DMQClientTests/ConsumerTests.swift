@@ -135,7 +135,7 @@ import Testing
         }
     }
 
-    @Test("a damaged batch is an error that names its offset")
+    @Test("a damaged batch is an error that names its offset, and is fetched again")
     func damaged() async throws {
         let broker = try FakeBroker(topics: ["t": 1])
         try fill(broker, count: 20)
@@ -154,6 +154,11 @@ import Testing
                     return
                 }
             }
+            broker.state.withLock { $0.topics["t"]![0].batches[1][80] ^= 1 }
+            // A fetch from before the repair may fail once more.
+            var records = try? await consumer.poll(milliseconds: 30_000)
+            if records == nil { records = try await consumer.poll(milliseconds: 30_000) }
+            #expect(records?.first?.offset == Offset(10))
         }
     }
 

@@ -154,7 +154,7 @@ struct GroupConsumerTests {
                 for try await record in consumer.records where record.offset == Offset(3) { break }
             }
             #expect(try await committed() == Offset(3))
-            configuration.commitMilliseconds = nil
+            // The automatic commit at the end does not undo the explicit one.
             try await client.withGroupConsumer(configuration) { consumer in
                 for try await record in consumer.records {
                     #expect(record.offset == Offset(3))
@@ -163,6 +163,7 @@ struct GroupConsumerTests {
                 }
             }
             #expect(try await committed() == Offset(4))
+            configuration.commitMilliseconds = nil
             try await client.withGroupConsumer(configuration) { consumer in
                 for try await batch in consumer.batches {
                     #expect(batch.position == Offset(4))

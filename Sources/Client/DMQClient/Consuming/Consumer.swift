@@ -165,6 +165,12 @@ public final class Consumer: @unchecked Sendable {
     /// - Parameter milliseconds: nil waits without a limit.
     /// - Returns: nil also if the task was cancelled.
     func next(milliseconds: Int64?) async throws(ClientError) -> FetchedRecords? {
+        // The fetcher has passed a damaged batch and the good ones behind it, which must not be skipped.
+        if let (partition, offset) = copies.withLock({ $0.withheld }) {
+            let epoch = epoch(before: offset, partition)
+            try await change { $0.seek(partition, to: .offset(offset), epoch: epoch) }
+            copies.withLock { $0.noteFetchedAgain() }
+        }
         if let error = copies.withLock({ $0.failure.take() }) { throw error }
         if let (item, makesRoom) = queue.popFirst() {
             if makesRoom { goOn() }
@@ -191,7 +197,8 @@ public final class Consumer: @unchecked Sendable {
 
     /// Copies of the next records of any partition. Empty if there were none in this time, if all of them are
     /// hidden by the isolation level, or if the task was cancelled.
-    /// - Throws: as `fetch`. The records before a damaged batch are returned first.
+    /// - Throws: as `fetch`. The records before a damaged batch are returned first. The next call
+    ///   fetches that batch again, unless `seek` has moved past it.
     public func poll(milliseconds: Int64) async throws(ClientError) -> [ConsumerRecord] {
         let left = copies.withLock { $0.takeAll() }
         if !left.isEmpty { return left }

@@ -27,12 +27,14 @@ struct RecordCopies {
     private var values = ReusedBytes()
     /// The error after them.
     var failure: ClientError?
+    /// The offset of the first record that a damaged batch has withheld, until it is fetched again.
+    private var withheldOffset: Offset?
 
     /// Replaces the records.
     /// - Throws: if the first batch is damaged. If a later one is, `failure` is set.
     mutating func load(_ fetched: FetchedRecords, _ decompressor: Decompressor) throws(ClientError) {
         forget()
-        failure = nil
+        (failure, withheldOffset) = (nil, nil)
         let source = fetched.bytes.buffer
         (partition, buffer) = (fetched.partition, source)
         do {
@@ -41,6 +43,7 @@ struct RecordCopies {
                 return true
             }
         } catch {
+            withheldOffset = entries.last.map { $0.offset + 1 } ?? fetched.position
             if entries.isEmpty { throw error }
             failure = error
         }
@@ -76,15 +79,20 @@ struct RecordCopies {
 
     /// The place of the next record; nil if there is none.
     var next: (partition: TopicPartition, offset: Offset)? {
-        takenCount == entries.count ? nil : (partition, entries[takenCount].offset)
+        takenCount == entries.count ? withheld : (partition, entries[takenCount].offset)
     }
+
+    /// The place from which the partition must be fetched again.
+    var withheld: (partition: TopicPartition, offset: Offset)? { withheldOffset.map { (partition, $0) } }
+
+    mutating func noteFetchedAgain() { withheldOffset = nil }
 
     /// Forgets the records if they belong to one of the partitions.
     /// - Returns: the place of the first one that was not taken.
     mutating func drop(_ partitions: Set<TopicPartition>) -> (partition: TopicPartition, offset: Offset)? {
         guard let next, partitions.contains(next.partition) else { return nil }
         forget()
-        failure = nil
+        (failure, withheldOffset) = (nil, nil)
         return next
     }
 

@@ -129,7 +129,11 @@ public final class GroupConsumer: @unchecked Sendable {
     func positions() async throws(ClientError) -> [TopicPartition: Offset] {
         let (owned, current) = state.withLock { ($0.owned, $0.current) }
         var positions = try await consumer.progress().mapValues(\.position).filter { owned.contains($0.key) }
-        if let current, positions[current.partition] != nil { positions[current.partition] = current.start }
+        // If this is not the reader's task, the reader may have taken another record meanwhile.
+        for case let place? in [state.withLock { $0.current }, current]
+        where positions[place.partition] != nil {
+            positions[place.partition] = place.start
+        }
         return positions
     }
 
@@ -178,6 +182,11 @@ public final class GroupConsumer: @unchecked Sendable {
             member.lose(loss)
             throw .membershipLost(
                 group: configuration.groupID, reason: "the coordinator has removed this member")
+        }
+        // Otherwise the automatic commit of `close` would go back to the start of the current record.
+        state.withLock { state in
+            guard let (partition, start) = state.current, let offset = offsets[partition] else { return }
+            state.current = (partition, max(start, offset))
         }
     }
 
