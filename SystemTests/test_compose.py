@@ -120,7 +120,7 @@ def test_the_secrets_folder_of_the_apache_image(system, host):
     assert "sesame" not in node.log()
 
 
-@pytest.mark.parametrize("folder", ["/mnt/shared/config", "/bitnami/kafka/config"])
+@pytest.mark.parametrize("folder", ["/mnt/shared/config", "/etc/kafka/docker", "/bitnami/kafka/config"])
 def test_a_mounted_file_that_is_not_read_is_named(host, folder):
     node = host.add("kafka")
     node.mounts[folder] = host.volume({"server.properties": b"num.partitions=3\n"})
@@ -202,8 +202,8 @@ def test_health_checks_and_an_init_container_run_and_records_outlive_the_contain
     assert all(node.run("sh", "-c", check).status for check in HEALTH_CHECKS[:4])
 
 
-@pytest.mark.parametrize("kind", ["JKS", "PEM"])
-def test_the_certificate_folder_of_the_bitnami_image(system, host, kind):
+@pytest.mark.parametrize("kind, is_named", [("JKS", False), ("PEM", False), ("JKS", True)])
+def test_the_certificate_folder_of_the_bitnami_image(system, host, kind, is_named):
     made = system.new_path("certificates")
     assert system.run(system.dmq, "tls", "make-test-certificates", made).status == 0
     store = ["-in", made / "node.pem", "-out", made / "node.p12", "-passout", "pass:sesame"]
@@ -220,6 +220,10 @@ def test_the_certificate_folder_of_the_bitnami_image(system, host, kind):
         "KAFKA_TLS_OPEN_CLIENT_AUTH": "none",
         "KAFKA_CERTIFICATE_PASSWORD": "sesame",
     }
+    if is_named:
+        node.environment["KAFKA_CFG_SSL_KEYSTORE_LOCATION"] = (
+            "/opt/bitnami/kafka/config/certs/kafka.keystore.jks"
+        )
     node.start()
     node.wait_until_healthy()
     kcat = ["kcat", "-L", "-m", 3, "-Xsecurity.protocol=SSL", f"-Xssl.ca.location={made}/ca.pem"]

@@ -105,7 +105,21 @@ def test_outside_the_image_the_directory_of_kafka_is_left_alone(node):
 def test_a_new_node_starts_beside_the_files_of_a_script_but_not_beside_a_partition(node):
     (node.lib / "dmq/zookeeper.properties").touch()
     (node.lib / "dmq/orders-0").mkdir()
+    (node.lib / "dmq/certs").mkdir()
     refused = node.system.run(*node.command(IMAGE_COMMAND), seconds=30)
-    assert refused.status == 1 and "orders-0" in refused.output
+    assert refused.status == 1 and "holds other files" in refused.output
     (node.lib / "dmq/orders-0").rmdir()
     assert node.run(*IMAGE_COMMAND)[0] == "/var/lib/dmq/dmq-data"
+
+
+def test_a_default_directory_of_the_user_wins_over_a_volume(node):
+    node.volumes.append(KAFKA)
+    assert node.run("--default-data-dir", "/var/lib/own")[0] == "/var/lib/own"
+
+
+def test_only_an_empty_mount_point_gives_way_to_a_log_directory(node):
+    file = node.lib / "kafka/data/file"
+    file.touch()
+    assert node.system.run(*node.command(["--data-dir", "/var/lib/kafka"]), seconds=30).status == 1
+    file.unlink()
+    assert node.run("--data-dir", "/var/lib/kafka")[0] == "/var/lib/kafka"

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from harness import Broker
+from harness import AUTHORIZER, Broker
 from scripts.ports import free_port
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
@@ -93,6 +93,7 @@ def test_names_follow_the_rules_of_the_images(system):
             "KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM": "",
             "KAFKA_SSL_KEYSTORE_FILENAME": "node.p12",
             "KAFKA_TLS_CLIENT_AUTH": "requested",
+            "KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer",
             "KAFKA_BROKER_RACK": "",
             "KAFKA_DMQ_LOG_LEVEL": "warn",
             "DMQ_LANES": "2",
@@ -105,6 +106,7 @@ def test_names_follow_the_rules_of_the_images(system):
         "ssl.endpoint.identification.algorithm": "",
         "ssl.keystore.location": "/etc/kafka/secrets/node.p12",
         "ssl.client.auth": "requested",
+        **AUTHORIZER,
         "dmq.log.level": "warn",
         "dmq.lanes": "2",
         "log.retention.ms": "3600000",
@@ -262,7 +264,7 @@ def test_three_nodes_of_the_image_have_the_users_of_bitnamis_variables(system, m
         "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": mechanism,
         "KAFKA_CONTROLLER_PASSWORD": "sesame 1",
         "KAFKA_INTER_BROKER_PASSWORD": "sesame,2",
-        "KAFKA_CLIENT_USERS": "alice,bob",
+        "KAFKA_CLIENT_USERS": "alice@example.org,bob",
         "KAFKA_CLIENT_PASSWORDS": 'sesame3,sesame"4',
     }
     started = []

@@ -147,7 +147,7 @@ def test_commands_for_the_earlier_image_find_its_data(system, host, point, data,
 def test_records_stay_in_the_volume_with_each_command(host, point):
     node = host.add("kafka")
     node.mounts = {point: host.volume(), "/own": host.volume({"file": b"num.partitions=6\n"})}
-    commands = [[], ["server", "--config", "/own/file"], [f"{CONFLUENT}/run"]]
+    commands = [[], ["server", "--config", "/own/file"], [f"{CONFLUENT}/run"], ["/etc/kafka/docker/run"], []]
     for count, command in enumerate(commands, 1):
         serve(node, *command)
         assert add_record(node) == count
@@ -164,3 +164,26 @@ def test_a_folder_of_another_user_is_refused_with_the_line_that_helps(host):
     (node.user,) = re.findall(r'user: "(.*)"', node.log())
     serve(node)
     assert add_record(node) == 1
+    node.stop()
+    node.mounts["/var/lib/kafka/data"].chmod(0o1777)
+    node.user = "appuser"
+    node.start()
+    assert node.wait() == 2 and 'user: "1234:100"' in node.log()
+
+
+@pytest.mark.parametrize("variables", [{}, {"KAFKA_NODE_ID": "7"}])
+def test_edits_of_the_sample_file_apply_beside_variables(host, variables):
+    node = host.add("kafka")
+    node.environment = variables
+    node.mounts = {"/data": host.volume(), "/docker-entrypoint-initdb.d": host.volume({})}
+    file = "/opt/kafka/config/server.properties"
+    edits = "s|^log.dirs=.*|log.dirs=/data|; s|//localhost:9092|//kafka:9092|"
+    serve(node, "sh", "-c", f"sed -i '{edits}' {file} && exec kafka-server-start.sh {file}")
+    for text in [
+        "data in /data",
+        "http://kafka:9092/",
+        f"dmq node {7 if variables else 1},",
+        "initdb.d runs only",
+    ]:
+        assert text in node.log()
+    assert "is not read" not in node.log()

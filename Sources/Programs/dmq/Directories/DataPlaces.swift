@@ -47,7 +47,9 @@ struct DataPlaces {
         if Self.hasData(preferred) { return preferred }
         let found = placesWithData()
         if found.isEmpty {
-            return !isInImage || volumes.contains(preferred) ? preferred : volumes.first ?? unclutteredPlace()
+            let isOwnChoice = ![Self.imageDirectory, SettingValues().logDirectoryPaths[0]].contains(usual)
+            return !isInImage || isOwnChoice || volumes.contains(preferred)
+                ? preferred : volumes.first ?? unclutteredPlace()
         }
         // Outside the image, a log directory that the node was not given may belong to another broker.
         if isInImage, found.count == 1 { return found[0] }
@@ -63,9 +65,10 @@ struct DataPlaces {
         let all =
             usual == Self.imageDirectory ? (try? PosixFileSystem().contents(ofDirectory: usual)) ?? [] : []
         let others = all.filter { !$0.name.hasPrefix(".") && ![name, "lost+found"].contains($0.name) }
-        // The remains of a node must stop the start instead.
+        // The remains of a node must stop the start instead. Partition folders have a number.
         let hasRemains =
-            others.contains { $0.kind == .directory } || all.contains { $0.name.hasPrefix(".dmq") }
+            others.contains { $0.kind == .directory && $0.name.contains(where: \.isNumber) }
+            || all.contains { $0.name.hasPrefix(".dmq") }
         return others.isEmpty || hasRemains ? usual : "\(usual)/\(name)"
     }
 
@@ -82,7 +85,8 @@ struct DataPlaces {
         }
         // With several directories, the node goes on without one that has failed.
         guard isInImage, paths.count == 1 else { return }
-        var parts = paths[0].split(separator: "/")
+        // The image's folders are open to all, so the owner of existing data decides.
+        var parts: [Substring] = paths[0].split(separator: "/") + ["__cluster_metadata-0"]
         var folder: String { "/" + parts.joined(separator: "/") }
         while !parts.isEmpty, !ImageVariables.exists(folder) { parts.removeLast() }
         guard !PosixFileSystem.isWritable(folder), let owner = PosixFileSystem.owner(of: folder) else {
@@ -91,6 +95,16 @@ struct DataPlaces {
         throw .conflict(
             "the container's user cannot write \(folder); unless that is mounted read-only, run the container "
                 + "as its owner, with user: \"\(owner.user):\(owner.group)\" in a compose file")
+    }
+
+    /// A new volume is a copy of the image's folder, which may have an empty mount point in it. That would keep
+    /// the volume itself from being formatted. Only an empty folder can be removed.
+    func removeEmptyMountPoints(in paths: [String]) {
+        guard isInImage else { return }
+        let fresh = paths.filter { !Self.hasData($0) }.map { $0.split(separator: "/") }
+        for place in Self.imagePlaces where fresh.contains(place.path.split(separator: "/").dropLast()) {
+            try? PosixFileSystem().removeDirectory(place.path)
+        }
     }
 
     /// Sentences about unused volumes, unused data, and data outside all volumes.

@@ -21,14 +21,12 @@ struct EnvironmentSettings {
         (SettingTable.brokerSettings + SettingTable.topicSettings).map { $0.synonyms.map(\.name) }
         + [[BrokerSettings.logDirectories.name, BrokerSettings.logDirectory.name]]
 
-    /// - Parameters:
-    ///   - reportsMountedFiles: whether to warn of files that Kafka's images would read.
-    ///   - given: the keys in the node's file and options.
-    init(_ environment: [String: String], reportsMountedFiles: Bool, givenKeys given: [String]) {
+    /// - Parameter given: the keys in the node's file and options.
+    init(_ environment: [String: String], givenKeys given: [String]) {
         let image = ImageVariables(environment)
         clusterID = image.clusterID
         isBitnami = image.isBitnami
-        warnings = image.warnings + (reportsMountedFiles ? ImageVariables.mountedFileWarnings() : [])
+        warnings = image.warnings
         if image.variables.isEmpty { return }
         var chosen: [SettingVariable] = []
         for variable in image.variables.sorted(by: { $0.convention > $1.convention }) {
@@ -52,9 +50,9 @@ struct EnvironmentSettings {
         check(chosen + defaults)
     }
 
-    mutating func add(_ security: ImageSecurity) {
+    mutating func add(_ security: ImageSecurity, fileWarnings: [String]) {
         taken += security.variables
-        warnings += security.warnings
+        warnings += security.warnings + fileWarnings
         firstUsers = security.firstUsers
     }
 

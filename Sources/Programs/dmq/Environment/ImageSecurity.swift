@@ -38,6 +38,8 @@ struct ImageSecurity {
         if !listeners.isEmpty {
             if let path = loginFilePath { addLoginFile(path, listeners) }
             addBitnamiLogins(listeners, plan)
+        } else if self.environment["KAFKA_CLIENT_USERS"] != nil {
+            warnings.append("KAFKA_CLIENT_USERS is ignored: no listener uses SASL")
         }
         if plan.controllerSecurity.hasTLS || plan.listeners.contains(where: \.securityProtocol.hasTLS) {
             addBitnamiCertificates()
@@ -130,6 +132,12 @@ struct ImageSecurity {
         let broker = logins("KAFKA_INTER_BROKER_USER", "KAFKA_INTER_BROKER_PASSWORD", default: "user")
         let controller = logins(
             "KAFKA_CONTROLLER_USER", "KAFKA_CONTROLLER_PASSWORD", default: "controller_user")
+        let unfit = (clients + broker + controller).map(\.user).filter {
+            (try? JAASConfiguration(parsing: "M required user_\($0)=p;")) == nil
+        }
+        warnings += unfit.map {
+            "user \($0) can log in with SCRAM only: JAAS does not allow that name for PLAIN"
+        }
         let controllerNames = settings[BrokerSettings.controllerListenerNames].map(\.text)
         let controllerMechanism = settings[BrokerSettings.controllerMechanism]
         let mechanismsKey = BrokerSettings.saslMechanisms.name
@@ -138,14 +146,17 @@ struct ImageSecurity {
             let own = isController ? controller : listener == plan.interBroker ? broker : []
             let users = isController ? own : clients + own
             if users.isEmpty { continue }
+            let accounts = users.filter { !unfit.contains($0.user) }.map {
+                (key: "user_" + $0.user, value: $0.password)
+            }
             if isController || !isSet(mechanismsKey) {
-                let offered = isController ? controllerMechanism : "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
+                let usual = (accounts.isEmpty ? "" : "PLAIN,") + "SCRAM-SHA-256,SCRAM-SHA-512"
+                let offered = isController ? controllerMechanism : usual
                 add("listener.name.\(listener.lowercased()).\(mechanismsKey)", offered, from: source)
             }
             let login = own.flatMap {
                 [(key: "username", value: $0.user), (key: "password", value: $0.password)]
             }
-            let accounts = users.map { (key: "user_" + $0.user, value: $0.password) }
             for mechanism in SaslMechanism.allCases where mechanism != .bearer {
                 addLogin(listener, mechanism, mechanism == .plain ? login + accounts : login, from: source)
             }
@@ -161,24 +172,25 @@ struct ImageSecurity {
     private mutating func addBitnamiCertificates() {
         let isPEM = environment["KAFKA_TLS_TYPE"]?.uppercased() == "PEM"
         let ending = isPEM ? "pem" : "jks"
-        let given = Array(settings.texts(in: .file).keys) + Array(settings.texts(in: .commandLine).keys)
-        let keyNames = [BrokerSettings.keystoreLocation.name, BrokerSettings.keystoreKey.name]
-        guard let path = Self.bitnamiFile("certs/kafka.keystore.\(ending)"),
-            !given.contains(where: { key in keyNames.contains { key.hasSuffix($0) } })
-        else { return }
+        guard let path = Self.bitnamiFile("certs/kafka.keystore.\(ending)") else { return }
         let password = environment["KAFKA_CERTIFICATE_PASSWORD"]
         let trusted =
             environment["KAFKA_TLS_TRUSTSTORE_FILE"] ?? Self.bitnamiFile("certs/kafka.truststore.\(ending)")
-        add(BrokerSettings.truststoreLocation.name, trusted, from: path)
+        if !isSet(BrokerSettings.truststoreCertificates.name) {
+            add(BrokerSettings.truststoreLocation.name, trusted, from: path)
+        }
         add(BrokerSettings.keyPassword.name, password, from: path)
         // That image demands client certificates unless KAFKA_TLS_CLIENT_AUTH says otherwise.
         add(BrokerSettings.clientCertificates.name, "required", from: path)
         guard isPEM else {
-            add(BrokerSettings.keystoreLocation.name, path, from: path)
+            if !isSet(BrokerSettings.keystoreKey.name) {
+                add(BrokerSettings.keystoreLocation.name, path, from: path)
+            }
             add(BrokerSettings.keystorePassword.name, password, from: path)
             return add(BrokerSettings.truststorePassword.name, password, from: path)
         }
         add(BrokerSettings.keystoreType.name, "PEM", from: path)
+        if isSet(BrokerSettings.keystoreLocation.name) { return }
         do {
             add(BrokerSettings.keystoreChain.name, try Self.text(path), from: path)
             add(

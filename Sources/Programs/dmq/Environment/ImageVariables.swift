@@ -21,12 +21,6 @@ struct ImageVariables {
     /// Not `KAFKA_CLUSTER_ID`: the apache/kafka image ignores it, so nodes may have any values there.
     private static let idNames = ["DMQ_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "CLUSTER_ID"]
     private static let secretsPath = "/etc/kafka/secrets/"
-    /// Where the images take a mounted file of settings from.
-    private static let mountedFilePaths = [
-        "/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties",
-        "/opt/bitnami/kafka/config/server.properties", "/opt/kafka/config/server.properties",
-        "/opt/kafka/config/kraft/server.properties",
-    ]
 
     /// Variables that name a file in `secretsPath`.
     private static let storeKeys = [
@@ -39,6 +33,8 @@ struct ImageVariables {
         "KAFKA_SSL_KEYSTORE_CREDENTIALS": BrokerSettings.keystorePassword.name,
         "KAFKA_SSL_TRUSTSTORE_CREDENTIALS": BrokerSettings.truststorePassword.name,
     ]
+    /// It decides as the standard authorizer does, and only keeps its entries elsewhere.
+    private static let zooKeeperAuthorizer = "kafka.security.authorizer.AclAuthorizer"
     private static let loginRemedy =
         "set listener.name.NAME.MECHANISM.sasl.jaas.config, or add SCRAM users with dmq cluster format"
 
@@ -55,14 +51,6 @@ struct ImageVariables {
                 warnings.append("\(name) is ignored: \(ClusterIdentity.form)")
             }
         }
-    }
-
-    /// For a node without `--config`. A mounted file may have its access control, or its log directories.
-    static func mountedFileWarnings() -> [String] {
-        // The image has empty files at some of these paths, for scripts that edit them.
-        (isInImage ? mountedFilePaths : []).filter {
-            exists($0) && (try? SmallFile.read($0))?.isEmpty != true
-        }.map { "\($0) is not read; use the command: server --config \($0)" }
     }
 
     static func exists(_ path: String) -> Bool {
@@ -88,6 +76,8 @@ struct ImageVariables {
                 // The error would quote the value, which may be the password itself by mistake.
                 warnings.append("\(name) is ignored: it names no readable file in \(Self.secretsPath)")
             }
+        } else if variable.key == BrokerSettings.authorizer.name, value == Self.zooKeeperAuthorizer {
+            append(name, variable.key, AuthorizerChoice.standard.rawValue)
         } else if name == "KAFKA_TLS_CLIENT_AUTH" {
             append(name, BrokerSettings.clientCertificates.name, value)
         } else if name.hasPrefix("KAFKA_TLS_"), name.hasSuffix("_CLIENT_AUTH") {

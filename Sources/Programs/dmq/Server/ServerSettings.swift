@@ -73,18 +73,26 @@ struct ServerSettings {
             notes = node.notes
         }
         commandLine = pairs
-        let file = try command.textIfGiven("config").map(Self.read)
-        self.file = file
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
         let variables = isIgnored ? [:] : ProcessEnvironment.all
+        let path = command.textIfGiven("config")
+        var file = try path.map(Self.read)
+        if ImageVariables.isInImage {
+            let hasVariables = ImageVariables(variables).variables.contains(where: \.isSetting)
+            file = file.map { ImageFiles.effective($0, onlyEdits: hasVariables) }
+        }
+        self.file = file
         let given =
             pairs.map(\.key)
             + (file == nil ? [] : Array(SettingsReview(file: file).values.texts(in: .file).keys))
-        environment = EnvironmentSettings(
-            variables, reportsMountedFiles: !isIgnored && file == nil, givenKeys: given)
+        environment = EnvironmentSettings(variables, givenKeys: given)
         places = DataPlaces(
             defaultDirectory: command.textIfGiven("default-data-dir"), isBitnami: environment.isBitnami)
-        if !isIgnored, ImageVariables.isInImage { environment.add(ImageSecurity(variables, review().values)) }
+        if !isIgnored, ImageVariables.isInImage {
+            environment.add(
+                ImageSecurity(variables, review().values),
+                fileWarnings: ImageFiles.warnings(beside: path.map(DataPlaces.absolute)))
+        }
         let keys = given + environment.taken.map(\.key)
         guard readsEnvironment, !keys.contains(where: { Self.directoryKeys.contains($0) }) else { return }
         do throws(SettingError) {
@@ -120,6 +128,7 @@ struct ServerSettings {
         } catch {
             throw SettingErrors(errors: [error])
         }
+        places.removeEmptyMountPoints(in: paths)
         return configuration
     }
 
