@@ -24,7 +24,7 @@ RUN apt-get update -qq \
 RUN --mount=type=bind,from=archive,target=/archive mkdir /opt/dmq \
     && tar --extract --file /archive/dmq-*-linux-*.tar.gz --directory /opt/dmq --strip-components=1 \
     && ln -s /opt/dmq/bin/* /usr/local/bin/
-RUN --mount=type=bind,source=packaging/image,target=/image /image/set-up
+RUN --mount=type=bind,source=packaging/image,target=/image bash /image/set-up
 # A number, so that Kubernetes can see that it is not root.
 USER 10092
 WORKDIR /var/lib/dmq

@@ -42,6 +42,7 @@ private let otherKeys: [String: [String]] = [
         "Broker/Core/Controller/StrayWatch.swift",
         "Broker/Core/Waiting/BlockingWork.swift", "Broker/Core/Lane/LaneMaintenance.swift",
         "Broker/Metrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
+        "Security/Sasl/JAASConfiguration.swift", "dmq/Environment/ImageSecurity.swift",
     ],
     "words of the program itself": [
         "RaftController/Commands/GrowReplicas.swift",

@@ -40,7 +40,7 @@ extension ClusterHealth.Report {
         facts.fenced = registered.subtracting(cluster.brokers.filter { !$0.isFenced }.map(\.id))
         facts.silent = silentBrokers.filter { reaches($0.key) }.mapValues { $0.fact }
         facts.addDirectories(directories, reserves: reserves)
-        facts.addZooKeeper(zooKeeperServers)
+        facts.addZooKeeper(zooKeeper)
         facts.addServices(
             balance: balance, unreadableSettings: unreadableSettings, mirrors: mirrors,
             queueProblems: queueProblems)

@@ -32,7 +32,7 @@ struct ClusterHealth {
         /// `dmq.disk.reserve.bytes` of each broker: with less free space it refuses records.
         var reserves: [Int32: Int64] = [:]
         /// `zookeeper.connect` of a cluster's only broker.
-        var zooKeeperServers: String?
+        var zooKeeper: String?
         /// A line for each stored setting whose value cannot be read.
         var unreadableSettings: String?
         var queueProblems: [(group: String, problem: String)] = []
@@ -237,7 +237,7 @@ extension ClusterHealth.Report {
         reserves = await values.compactMapValues { Int64($0) }
         // Only dmq has a reserve. Kafka does use ZooKeeper.
         if cluster.brokers.count == 1, !reserves.isEmpty {
-            zooKeeperServers = await last.values(of: Finding.zooKeeperSetting, atBrokers: online).first?.value
+            zooKeeper = await last.values(of: Finding.zooKeeperSetting, atBrokers: online).first?.value
         }
         await addDamageAndQueues(source, online: online, step: step)
     }

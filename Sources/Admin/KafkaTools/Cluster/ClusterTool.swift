@@ -1,4 +1,5 @@
-import DMQClient
+import Base
+@_spi(Commands) import DMQClient
 
 /// `kafka-cluster cluster-id` and `kafka-cluster list-endpoints`.
 enum ClusterTool {

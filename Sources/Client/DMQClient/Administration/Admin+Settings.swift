@@ -167,7 +167,7 @@ extension Admin {
     }
 
     /// The cluster, with its controllers in the place of brokers. Only a controller's listener answers.
-    package func describeControllers() async throws(ClientError) -> ClusterDescription {
+    @_spi(Commands) public func describeControllers() async throws(ClientError) -> ClusterDescription {
         try await ask(
             DescribeClusterRequest(endpointType: 2), to: .any,
             refusal: { Self.failure(.describeCluster, $1, "the cluster", $0.errorCode, $0.errorMessage) },

@@ -1,3 +1,4 @@
+import Base
 import Broker
 import Settings
 import SystemIO
@@ -80,7 +81,8 @@ struct DataPlaces {
             let other = placesWithData().first
         {
             throw .conflict(
-                "\(variable.name) names \(variable.value), which has no data, while \(other) has; \(Self.choice)"
+                "\(variable.name) names \(variable.value), which has no data, while \(other) has; "
+                    + Self.choice
             )
         }
         // With several directories, the node goes on without one that has failed.
@@ -93,12 +95,12 @@ struct DataPlaces {
             return
         }
         throw .conflict(
-            "the container's user cannot write \(folder); unless that is mounted read-only, run the container "
-                + "as its owner, with user: \"\(owner.user):\(owner.group)\" in a compose file")
+            "the container's user cannot write \(folder); unless that is mounted read-only, run the "
+                + "container as its owner, with user: \"\(owner.user):\(owner.group)\" in a compose file")
     }
 
-    /// A new volume is a copy of the image's folder, which may have an empty mount point in it. That would keep
-    /// the volume itself from being formatted. Only an empty folder can be removed.
+    /// A new volume is a copy of the image's folder, which may have an empty mount point in it. That would
+    /// keep the volume itself from being formatted. Only an empty folder can be removed.
     func removeEmptyMountPoints(in paths: [String]) {
         guard isInImage else { return }
         let fresh = paths.filter { !Self.hasData($0) }.map { $0.split(separator: "/") }

@@ -16,7 +16,7 @@ enum ImageFiles {
     ]
 
     /// The lines of a settings file that apply. Start scripts edit the sample, whose untouched lines must
-    /// neither overrule variables nor move the data. Those lines become empty, so the others keep their numbers.
+    /// neither overrule variables nor move the data. Those lines become empty, so line numbers stay.
     /// - Parameter onlyEdits: whether all untouched lines are left out, and not only `log.dirs`.
     static func effective(_ file: [UInt8], onlyEdits: Bool) -> [UInt8] {
         let lineEnd = UInt8(ascii: "\n")
@@ -30,7 +30,7 @@ enum ImageFiles {
         return Array(lines.map { untouched.remove($0) == nil ? $0 : [] }.joined(separator: [lineEnd]))
     }
 
-    /// Names the files that Kafka's images would use. They may have a node's access control, or its directories.
+    /// Names the files that Kafka's images would use. They may have a node's access control or directories.
     /// - Parameter config: the path of `--config`.
     static func warnings(beside config: String?) -> [String] {
         let unread = settingsPaths.filter { path in
