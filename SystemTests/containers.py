@@ -31,7 +31,8 @@ mount -t proc proc "$root/proc"
 while [ "$1" != -- ]; do
     # Seen from outside, an absolute link such as /var/run would lead out of the root.
     point=$root$(chroot "$root" /usr/bin/realpath -m "$2")
-    [ -e "$point" ] || if [ -d "$1" ]; then mkdir -p "$point"; else install -D /dev/null "$point"; fi
+    mkdir -p "${point%/*}"
+    [ -e "$point" ] || if [ -d "$1" ]; then mkdir -p "$point"; else touch "$point"; fi
     mount --rbind "$1" "$point"
     shift 2
 done

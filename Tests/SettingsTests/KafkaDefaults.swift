@@ -49,6 +49,7 @@ let kafkaBrokerDefaults = kafkaDefaults(
     broker.heartbeat.interval.ms 2000
     broker.id -1
     broker.rack -
+    zookeeper.connect -
     broker.session.timeout.ms 9000
     compression.gzip.level -1
     compression.lz4.level 9

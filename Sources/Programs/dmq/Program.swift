@@ -1,6 +1,7 @@
 internal import AdminCommands
 internal import CommandLineKit
 import DMQClient
+import KafkaTools
 import SystemIO
 
 /// The program `dmq`: the commands of AdminCommands, and the three that need a broker.
@@ -28,6 +29,13 @@ enum Program {
                 + "--replication-factor, --max-messages.",
             "Exit status: 0 success, 1 failure, 2 wrong usage.",
         ])
+
+    /// Runs one of Kafka's tools if the program's name or its first argument selects one, and else a command.
+    /// - Returns: the exit status.
+    static func run(commandLine: [String]) async -> Int32 {
+        if let status = await KafkaTool.run(commandLine: commandLine) { return status }
+        return await run(Array(commandLine.dropFirst()))
+    }
 
     /// - Returns: the exit status.
     static func run(_ arguments: [String]) async -> Int32 {

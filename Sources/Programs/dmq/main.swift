@@ -1,14 +1,11 @@
 import Base
-import KafkaTools
 import SystemIO
 
 CrashReport.install(Logger(component: "dmq", sink: StandardErrorLog()))
-if let status = await KafkaTool.run(commandLine: CommandLine.arguments) { ProcessExit.end(status: status) }
-let arguments = Array(CommandLine.arguments.dropFirst())
 if ProcessEnvironment.value("DMQ_VALGRIND") != nil {
     // libdispatch takes the main thread over while it awaits, in a way that valgrind does not survive.
-    Task.detached { ProcessExit.end(status: await Program.run(arguments)) }
+    Task.detached { ProcessExit.end(status: await Program.run(commandLine: CommandLine.arguments)) }
     let pause = Pause()
     while true { pause.wait(nanoseconds: .max) }
 }
-ProcessExit.end(status: await Program.run(arguments))
+ProcessExit.end(status: await Program.run(commandLine: CommandLine.arguments))

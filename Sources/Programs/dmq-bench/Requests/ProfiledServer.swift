@@ -39,7 +39,7 @@ final class ProfiledServer {
         child = try TestedServer.start(["/usr/bin/env"] + command)
         port = dmq_child_port(child)
         guard port > 0 else {
-            _ = dmq_child_end(child, 1)
+            // All properties are set, so `deinit` runs and ends the child.
             throw BenchmarkError.broker("dmq does not start under valgrind (package valgrind)")
         }
     }
