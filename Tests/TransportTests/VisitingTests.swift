@@ -115,6 +115,23 @@ struct VisitingTests {
     }
 
     @Test(
+        "A visitor leaves work for the lane's own thread that arrives as the visit begins",
+        arguments: NetworkChoice.backEnds)
+    func lateArrival(_ backend: NetworkChoice) throws {
+        let (receiver, early, late) = (try lane(backend), Trace(), Trace())
+        receiver.visitChanged = { [unowned receiver] begins in
+            if begins { #expect(receiver.submit { late.note(0) }) }
+        }
+        let pair = try Pair(try lane(backend), receiver)
+        while late.count < 20 {
+            let round = early.count
+            pair.handOver([(true, { early.note(round) })])
+            while early.count <= round {}
+        }
+        #expect(late.steps.withLock { $0.allSatisfy { $0.thread == pair.receiversIdentity } })
+    }
+
+    @Test(
         "A timer that a visitor sets is kept by the lane that was visited", arguments: NetworkChoice.backEnds)
     func timer(_ backend: NetworkChoice) throws {
         let pair = try Pair(try lane(backend), try lane(backend))

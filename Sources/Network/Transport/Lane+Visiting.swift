@@ -37,7 +37,7 @@ extension Lane {
             door.release()
             return false
         }
-        let hasWorked = isFreeForVisitors
+        let hasWorked = takeWorkAsVisitor()
         if hasWorked { workAsVisitor() }
         // Set `isAsleep` before checking for new work. A thread that submits work after the check then sees
         // the flag and wakes the lane.
@@ -48,13 +48,16 @@ extension Lane {
         return hasWorked
     }
 
-    /// Whether another thread may run the work that was submitted to this lane. There must be little work,
+    /// Takes the submitted work out of the inbox if another thread may run it. There must be little work,
     /// and none that needs the lane's own thread. Also, no disk append may be in flight: its completion will
     /// soon wake the lane anyway, and work that fails may have to wait for that completion.
-    private var isFreeForVisitors: Bool {
+    private func takeWorkAsVisitor() -> Bool {
         if let appendQueue, appendQueue.pendingCount > 0 { return false }
+        // One step checks and takes, because work for the lane's own thread can arrive at any moment.
         return inbox.withLock {
-            !$0.isOwnThreads && !$0.isClosed && $0.work.count <= Self.visitLimit
+            guard !$0.isOwnThreads, !$0.isClosed, $0.work.count <= Self.visitLimit else { return false }
+            swap(&$0.work, &working)
+            return true
         }
     }
 
@@ -71,11 +74,11 @@ extension Lane {
         var roundsLeft = Self.visitRounds
         repeat {
             roundsLeft -= 1
-            runInbox()
+            runTakenWork()
             turnEnded()
             sendAll()
             // Repeat if this lane has run the work of other lanes, which may have submitted new work to it.
-        } while seeToSleepers() && roundsLeft > 0 && isFreeForVisitors
+        } while seeToSleepers() && roundsLeft > 0 && takeWorkAsVisitor()
         knownNow = nil
         isVisited = false
         owner.store(ownThread, ordering: .relaxed)

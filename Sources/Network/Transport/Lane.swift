@@ -47,7 +47,9 @@ public final class Lane: @unchecked Sendable {
     let isAsleep = Atomic<Bool>(false)
     let isStopping = Atomic<Bool>(false)
     /// Whether another lane's thread is currently running this lane's work (a visit).
-    public internal(set) var isVisited = false
+    public internal(set) var isVisited = false { didSet { visitChanged(isVisited) } }
+    /// Called on the visitor's thread, with true when a visit begins and with false when it ends.
+    public var visitChanged: (Bool) -> Void = { _ in }
     /// When the sleeping lane wakes for its next timer, in nanoseconds of the monotonic clock.
     var sleepDeadline = UInt64.max
     /// The number of open connections assigned to this lane, for balancing new ones between lanes.
@@ -362,14 +364,19 @@ public final class Lane: @unchecked Sendable {
     /// Runs the closures that were submitted to the lane.
     /// - Returns: whether there were any.
     @discardableResult
-    func runInbox() -> Bool {
+    private func runInbox() -> Bool {
         inbox.withLock {
             swap(&$0.work, &working)
             $0.isOwnThreads = false
         }
         let hasWork = !working.isEmpty
-        while let work = working.removeFirst() { work.run() }
+        runTakenWork()
         return hasWork
+    }
+
+    /// Runs the closures that were taken out of the inbox.
+    func runTakenWork() {
+        while let work = working.removeFirst() { work.run() }
     }
 
     private func fireTimers() {

@@ -37,9 +37,7 @@ final class SyncPacer: TimerHandler {
 
     /// Writes the appends of a turn, and begins syncs if it is time.
     func endTurn() {
-        logs.isQueueAway = lane.isVisited
         logs.flush()
-        logs.isQueueAway = false
         if !lane.isVisited { syncOrWait() } else if logs.holdsBack && !waitForStream() { lane.lookAgain() }
     }
 

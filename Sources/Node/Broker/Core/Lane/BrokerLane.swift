@@ -125,6 +125,7 @@ final class BrokerLane: @unchecked Sendable {
     func attach() throws(IOError) {
         // Methods, because each use of an unowned reference is counted twice.
         core.lane.turnEnded = { [unowned self] in endTurn() }
+        core.lane.visitChanged = { [unowned self] in logLane.isQueueAway = $0 }
         try core.lane.attach(logLane.queue) { [unowned self] in takeCompletions() }
         let poll = { @Sendable [unowned self] in _ = logLane.poll(waitNanoseconds: 0) }
         logLane.wake = { [weak lane = core.lane] in _ = lane?.submit(poll) }

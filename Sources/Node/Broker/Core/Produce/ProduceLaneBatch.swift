@@ -104,7 +104,6 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     }
 
     private func runOnOwner() {
-        owner.logLane.isQueueAway = owner.core.lane.isVisited
         owner.quotas.count(for: operation?.context.caller, run)
     }
 
