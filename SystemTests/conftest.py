@@ -74,6 +74,8 @@ def system(request, tmp_path):
     system = System(request.config.option.dmq.absolute(), tmp_path)
     yield system
     system.close()
+    # A cluster hides the crash of one node from its clients.
+    assert not system.crashes()
 
 
 @pytest.fixture

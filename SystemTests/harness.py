@@ -177,6 +177,11 @@ class System:
         for process in list(self._processes):
             self._end(process)
 
+    def crashes(self) -> list[str]:
+        """The lines in which the test's brokers have reported a crash."""
+        logs = (log.read_text(errors="replace") for log in self.folder.glob("*-broker.log"))
+        return [line for log in logs for line in log.splitlines() if " event=crashed " in line]
+
     def _start(self, command: list[object], output: Path) -> subprocess.Popen[bytes]:
         with output.open("wb") as file:
             process = subprocess.Popen(
