@@ -187,7 +187,7 @@ final class RepeatedCall<Request: RequestMessage> {
             // New metadata may contain brokers that are better connected.
             core.metadata.markStale()
         }
-        core.lane.schedule(afterMilliseconds: pause) { [self] in attempt() }
+        core.retry(afterMilliseconds: pause, attempt, closed: { self.completion(.failure(.closed)) })
     }
 
     /// Names all brokers that were tried, unless the request goes to one whose address is known.

@@ -117,7 +117,7 @@ final class OffsetSearch {
         }
         if left.isEmpty { return completion(results) }
         core.metadata.markStale()
-        core.lane.schedule(afterMilliseconds: pause) { [self] in run() }
+        core.retry(afterMilliseconds: pause, run, closed: again)
     }
 
     /// Whether waiting longer for an unavailable partition would only delay the others: the cluster can be

@@ -124,8 +124,10 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
                     })
             }
             let _: Bool = try await client.perform { core, completion in
-                core.lane.schedule(afterMilliseconds: core.configuration.backoffMilliseconds) {
+                core.retry(afterMilliseconds: core.configuration.backoffMilliseconds) {
                     completion(.success(true))
+                } closed: {
+                    completion(.failure(.closed))
                 }
             }
         }
