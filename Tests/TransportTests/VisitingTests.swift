@@ -120,7 +120,7 @@ struct VisitingTests {
     func lateArrival(_ backend: NetworkChoice) throws {
         let (receiver, early, late) = (try lane(backend), Trace(), Trace())
         receiver.visitChanged = { [unowned receiver] begins in
-            if begins { #expect(receiver.submit { late.note(0) }) }
+            if begins { #expect(receiver.performOnOwnThread { late.note(0) }) }
         }
         let pair = try Pair(try lane(backend), receiver)
         while late.count < 20 {

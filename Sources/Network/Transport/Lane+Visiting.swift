@@ -13,6 +13,14 @@ internal import SystemIO
 /// Only B's own thread waits for the network, handles disk appends, fires timers and runs work that was
 /// submitted without `mayVisit`. B's thread is woken if any of these is pending, or if a visit is impossible.
 extension Lane {
+    /// Runs `work` on the lane's own thread: at once if that is the caller, and never during a visit.
+    /// - Returns: false if the lane has stopped or its inbox is full. Then `work` never runs.
+    public func performOnOwnThread(_ work: @escaping @Sendable () -> Void) -> Bool {
+        guard isCurrent, !isVisited else { return submit(work) }
+        work()
+        return true
+    }
+
     /// Handles each sleeping lane to which this lane has submitted work. The calling thread runs that work
     /// itself if possible (a visit), and otherwise wakes the sleeping lane.
     /// - Returns: whether any lane was visited. If so, new work may have been submitted to this lane.

@@ -45,7 +45,8 @@ final class ControllerAccess: @unchecked Sendable {
     /// Calls `work` on the controller's lane; with nil, and possibly on the calling thread, if the node
     /// stops.
     func perform(_ work: @escaping @Sendable (ControllerHost?) -> Void) {
-        let isSent = lanes[0].perform { [self] in work(host) }
+        // The controller may wait for a sync of its log, which a visitor cannot do.
+        let isSent = lanes[0].performOnOwnThread { [self] in work(host) }
         if !isSent { work(nil) }
     }
 

@@ -2,7 +2,7 @@ internal import Synchronization
 internal import Transport
 
 extension Lane {
-    /// Runs `body` on this lane: at once if the calling thread is the lane's own.
+    /// Runs `body` on this lane: at once if the calling thread is the lane's own, or visits it.
     /// - Returns: false if the lane has ended; then `body` will not run.
     @discardableResult
     func perform(_ body: @escaping @Sendable () -> Void) -> Bool {
