@@ -24,16 +24,16 @@ extension Admin {
         at addresses: Set<NodeAddress>, milliseconds: Int64
     ) async throws(ClientError) -> [NodeAddress: Result<String?, ClientError>] {
         if addresses.isEmpty { return [:] }
-        return try await client.perform { core, completion in
+        return try await client.performCancellably { core, outcome in
             var found: [NodeAddress: Result<String?, ClientError>] = [:]
-            for address in addresses {
-                let link = core.makeConnection(address, nodeID: nil)
+            let links = addresses.map { core.makeConnection($0, nodeID: nil) }
+            for (address, link) in zip(addresses, links) {
                 core.send(MetadataRequest(topics: []), to: link, milliseconds: milliseconds) { result in
                     found[address] = result.map { $0.body.clusterID }
-                    link.close()
-                    if found.count == addresses.count { completion(.success(found)) }
+                    if found.count == addresses.count { outcome.finish(.success(found)) }
                 }
             }
+            return { for link in links { link.close() } }
         }
     }
 
@@ -47,7 +47,7 @@ extension Admin {
         until isEnough: @escaping @Sendable ([Int64]) -> Bool
     ) async throws(ClientError) -> [[Int64]] {
         if addresses.isEmpty { return [] }
-        return try await client.perform { core, completion in
+        return try await client.performCancellably { core, outcome in
             var request = DescribeClusterRequest()
             request.unknownTaggedFields = [ContactQuestionField.make()]
             let links = addresses.map { core.makeConnection($0, nodeID: nil) }
@@ -69,10 +69,10 @@ extension Admin {
                     }
                     if refusal != nil { openCount = 0 }
                     if openCount > 0 { return }
-                    for link in links { link.close() }
-                    if let refusal { completion(.failure(refusal)) } else { completion(.success(found)) }
+                    outcome.finish(refusal.map { .failure($0) } ?? .success(found))
                 }
             }
+            return { for link in links { link.close() } }
         }
     }
 }
