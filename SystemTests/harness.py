@@ -167,7 +167,10 @@ class System:
     def logs(self) -> dict[str, str]:
         """The last lines of each log that a broker or a script has written, by its path."""
         # Segments end with .log too, but their names are numbers.
-        files = [file for file in self.folder.rglob("*.log") if not re.fullmatch(r"[\d.]+", file.stem)]
+        # Path.rglob fails if a broker deletes a replica meanwhile.
+        walk = os.walk(self.folder)
+        found = [Path(folder, name) for folder, _, names in walk for name in names if name.endswith(".log")]
+        files = [file for file in found if not re.fullmatch(r"[\d.]+", file.stem)]
         return {
             str(file): "\n".join(file.read_text(errors="replace").splitlines()[-REPORTED_LINES:])
             for file in sorted(files)

@@ -1,6 +1,7 @@
 """All features together, with TLS, ACLs and librdkafka, while an operator changes the cluster."""
 
 import contextlib
+import glob
 import itertools
 import json
 import os
@@ -118,7 +119,8 @@ class SecuredCluster(Cluster):
         process = Path(f"/proc/{self.running[1].pid}")
         memory = int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1])
         stored = 0
-        for file in self.folder.glob("*/__*/*.log"):
+        # Path.glob fails if a node deletes a replica meanwhile.
+        for file in map(Path, glob.glob(f"{self.folder}/*/__*/*.log")):
             with contextlib.suppress(FileNotFoundError):
                 stored += 0 if "metadata" in file.parent.name else file.stat().st_size
         return round(memory / 1024, 1), len(os.listdir(process / "fd")), stored >> 20
