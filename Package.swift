@@ -117,6 +117,10 @@ let layers: [[Target]] = [
         library("Settings", ["Base", "TextFormats"]),
         library("CommandLineKit", ["Base", "TextFormats"]),
         library("WebClient", ["CCurl"]),
+        library("SchemaFormat", ["Base", "Names", "TextFormats"]),
+        library("AvroFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
+        library("ProtobufFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
+        library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
         library("OpenTelemetry", ["Names", "RecordFormat"])),
 
     // Record batches, the storage engine, buckets and the formats in them.
@@ -169,9 +173,15 @@ let layers: [[Target]] = [
         library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
         library("Balancing", ["Base", "Names", "RecordFormat"])),
 
-    // Queues, groups, transactions and mirrors, as state machines without I/O.
+    // Schemas, queues, groups, transactions and mirrors, as state machines without I/O.
     layer(
         "Features",
+        library(
+            "Schemas",
+            [
+                "Base", "Names", "TextFormats", "SchemaFormat", "AvroFormat", "ProtobufFormat",
+                "JSONSchemaFormat", "RecordFormat", "Security",
+            ]),
         library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
         library(

@@ -46,6 +46,16 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("WebClient", level: 1, ["CCurl"]),
     ModuleRule("CommandLineKit", level: 2, ["Base", "TextFormats"]),
     ModuleRule("OpenTelemetry", level: 2, ["Names", "RecordFormat"]),
+    ModuleRule("SchemaFormat", level: 2, ["Base", "Names", "TextFormats"]),
+    ModuleRule("AvroFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat"]),
+    ModuleRule("ProtobufFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat"]),
+    ModuleRule("JSONSchemaFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat"]),
+    ModuleRule(
+        "Schemas", level: 4,
+        [
+            "Base", "Names", "TextFormats", "SchemaFormat", "AvroFormat", "ProtobufFormat",
+            "JSONSchemaFormat", "RecordFormat", "Security",
+        ]),
     ModuleRule("Settings", level: 2, ["Base", "TextFormats"]),
     ModuleRule(
         "LogStorage", level: 2, ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],

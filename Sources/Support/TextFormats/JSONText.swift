@@ -157,7 +157,8 @@ public struct JSONText: Sendable {
         separate()
     }
 
-    private mutating func startField(_ key: String) {
+    /// Writes a key. The next value belongs to it.
+    public mutating func startField(_ key: String) {
         invariant(
             !hasItems.isEmpty && !awaitsFieldValue, "the JSON key \"\(key)\" does not stand in an object")
         separate()

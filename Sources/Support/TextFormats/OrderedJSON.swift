@@ -1,0 +1,113 @@
+internal import Base
+internal import Names
+
+/// JSON that keeps the order of its keys and the digits of its numbers, so that it can be printed again.
+public enum OrderedJSON: Sendable {
+    case null
+    case bool(Bool)
+    /// The number as it was written.
+    case number(String)
+    case text(String)
+    case array([OrderedJSON])
+    case object(OrderedFields)
+
+    /// Reads UTF-8 without a byte order mark. An object with a key twice is refused.
+    public static func parse(
+        _ bytes: [UInt8], maximumDepth: Int, allowsComments: Bool = false
+    ) throws(JSONError) -> OrderedJSON {
+        var parser = JSONParser<OrderedJSON>(bytes: bytes, maximumDepth: maximumDepth)
+        parser.allowsComments = allowsComments
+        return try parser.document()
+    }
+
+    /// The field of an object.
+    public subscript(key: String) -> OrderedJSON? { fields?[key] }
+
+    public var isNull: Bool { if case .null = self { true } else { false } }
+    public var boolean: Bool? { if case .bool(let value) = self { value } else { nil } }
+    /// Nil also for a number with a fraction or an exponent.
+    public var integer: Int64? { if case .number(let digits) = self { Int64(digits) } else { nil } }
+    public var double: Double? { if case .number(let digits) = self { Double(digits) } else { nil } }
+    public var text: String? { if case .text(let value) = self { value } else { nil } }
+    public var array: [OrderedJSON]? { if case .array(let value) = self { value } else { nil } }
+    public var fields: OrderedFields? { if case .object(let value) = self { value } else { nil } }
+
+    /// The value without white space.
+    public var printed: String {
+        var json = JSONText()
+        write(to: &json)
+        return json.text
+    }
+
+    /// The value with the keys of all objects in order.
+    public var withSortedKeys: OrderedJSON {
+        switch self {
+        case .array(let values): return .array(values.map(\.withSortedKeys))
+        case .object(let fields):
+            var sorted = OrderedFields()
+            for (key, value) in fields.sorted(by: { $0.key.utf16.lexicographicallyPrecedes($1.key.utf16) }) {
+                sorted.add(value.withSortedKeys, named: key)
+            }
+            return .object(sorted)
+        default: return self
+        }
+    }
+
+    public func write(to json: inout JSONText) {
+        switch self {
+        case .null: json.value(rawJSON: "null")
+        case .bool(let value): json.value(value)
+        case .number(let digits): json.value(rawJSON: digits)
+        case .text(let text): json.value(text)
+        case .array(let values): json.array { json in for value in values { value.write(to: &json) } }
+        case .object(let fields):
+            json.object { json in
+                for (key, value) in fields {
+                    json.startField(key)
+                    value.write(to: &json)
+                }
+            }
+        }
+    }
+}
+
+extension OrderedJSON: JSONTree {
+    init?(digits: String, isWhole: Bool) { self = .number(digits) }
+
+    static var noFields: OrderedFields { OrderedFields() }
+
+    static func add(_ value: OrderedJSON, named key: String, to fields: inout OrderedFields) -> Bool {
+        fields.add(value, named: key)
+    }
+}
+
+/// The fields of an object, in their order. Keys are compared by their bytes.
+public struct OrderedFields: Sendable, RandomAccessCollection {
+    private var fields: [(key: String, value: OrderedJSON)] = []
+    /// Empty for small objects, where a search is faster than hashing.
+    private var indexes: NameDictionary<Int> = [:]
+
+    private static let searchedCount = 16
+
+    public init() {}
+
+    public var startIndex: Int { 0 }
+    public var endIndex: Int { fields.count }
+    public subscript(index: Int) -> (key: String, value: OrderedJSON) { fields[index] }
+
+    public subscript(key: String) -> OrderedJSON? {
+        let index = indexes.isEmpty ? fields.firstIndex { $0.key == key } : indexes[key]
+        return index.map { fields[$0].value }
+    }
+
+    /// Returns false, and changes nothing, if the key is there already.
+    @discardableResult
+    public mutating func add(_ value: OrderedJSON, named key: String) -> Bool {
+        guard self[key] == nil else { return false }
+        fields.append((key, value))
+        if fields.count > Self.searchedCount {
+            for index in indexes.count..<fields.count { indexes[fields[index].key] = index }
+        }
+        return true
+    }
+}
