@@ -104,6 +104,7 @@ let layers: [[Target]] = [
         .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
         .systemLibrary(name: "CCurl"),
         .systemLibrary(name: "CExpat"),
+        .systemLibrary(name: "CPCRE2"),
         .systemLibrary(name: "CLinux"),
         .target(name: "CShims", cSettings: optimized)),
 
@@ -120,7 +121,7 @@ let layers: [[Target]] = [
         library("SchemaFormat", ["Base", "Names", "TextFormats"]),
         library("AvroFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
         library("ProtobufFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
-        library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
+        library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat", "CPCRE2"]),
         library("OpenTelemetry", ["Names", "RecordFormat"])),
 
     // Record batches, the storage engine, buckets and the formats in them.

@@ -33,6 +33,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("CSQLite", level: 0, []),
     ModuleRule("CCurl", level: 0, []),
     ModuleRule("CExpat", level: 0, []),
+    ModuleRule("CPCRE2", level: 0, []),
     ModuleRule("CLinux", level: 0, []),
     ModuleRule("CShims", level: 0, []),
     ModuleRule("CConsole", level: 0, []),
@@ -49,7 +50,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("SchemaFormat", level: 2, ["Base", "Names", "TextFormats"]),
     ModuleRule("AvroFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat"]),
     ModuleRule("ProtobufFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat"]),
-    ModuleRule("JSONSchemaFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat"]),
+    ModuleRule("JSONSchemaFormat", level: 3, ["Base", "Names", "TextFormats", "SchemaFormat", "CPCRE2"]),
     ModuleRule(
         "Schemas", level: 4,
         [

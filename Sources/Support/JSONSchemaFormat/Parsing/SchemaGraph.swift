@@ -1,0 +1,29 @@
+/// The number of a subschema. Subschemas name each other by numbers, so that recursion retains no memory.
+struct NodeID: Hashable {
+    static let root = NodeID(index: 0)
+
+    let index: Int
+}
+
+/// Where a `$ref`, `$dynamicRef` or `$recursiveRef` leads.
+struct Link {
+    let target: NodeID
+    /// If an outer resource has this dynamic anchor during validation, it replaces the target.
+    let dynamicAnchor: String?
+}
+
+/// All subschemas of a schema and of its references.
+final class SchemaGraph: Sendable {
+    private let nodes: [SchemaNode]
+    let links: [Link]
+    /// The dynamic anchors of each resource. A `$recursiveAnchor` has the empty name.
+    let dynamicAnchors: [NameDictionary<NodeID>]
+
+    init(nodes: [SchemaNode], links: [Link], dynamicAnchors: [NameDictionary<NodeID>]) {
+        self.nodes = nodes
+        self.links = links
+        self.dynamicAnchors = dynamicAnchors
+    }
+
+    subscript(id: NodeID) -> SchemaNode { nodes[id.index] }
+}
