@@ -68,7 +68,7 @@ func tests(
 
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-    "RemoteLog",
+    "RemoteLog", "SchemaFormat", "JSONSchemaFormat",
     "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
 ]
@@ -324,6 +324,7 @@ let package = Package(
             "SystemIOTests",
             ["Base", "TextFormats", "SystemIO", "CLinux", "SimulationKit", "CAllocationCounter"]),
         tests("RecordFormatTests", ["Base", "OpenTelemetry", "RecordFormat", "CAllocationCounter"]),
+        tests("JSONSchemaFormatTests", ["TextFormats", "SchemaFormat", "JSONSchemaFormat"]),
         tests("SettingsTests", ["Base", "Settings", "LogStorage"]),
         tests(
             "LogStorageTests",

@@ -265,6 +265,9 @@ let moduleRules: [ModuleRule] = [
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
             "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema", "ClusterRules",
         ], system: testing + ["Synchronization"]),
+    ModuleRule(
+        "JSONSchemaFormatTests", level: testLevel, ["TextFormats", "SchemaFormat", "JSONSchemaFormat"],
+        system: testing),
     ModuleRule("CStableHashing", level: 0, []),
     ModuleRule(
         "ClusterTests", level: testLevel,
@@ -284,7 +287,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-            "RemoteLog",
+            "RemoteLog", "SchemaFormat", "JSONSchemaFormat",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
         ],

@@ -31,7 +31,7 @@ final class Budget {
         depth += 1
         guard depth > Self.maximumDepth else { return }
         throw .beyondLimit(
-            "\(task) leads through more than \(Self.maximumDepth) nested subschemas and references at \(place)"
+            "\(task) enters more than \(Self.maximumDepth) nested subschemas and references at \(place)"
         )
     }
 

@@ -24,8 +24,11 @@ struct CombinationRules {
             let isExclusive = reader.kind == .oneOf && writer.isConjunction
             if try compatibleCount(of: pairs, upTo: isExclusive ? 2 : 1) == 1 { return }
         }
-        if writer.isConjunction {
-            if reader.isConjunction { return try compareMembers() }
+        if reader.isConjunction {
+            if writer.isConjunction { return try compareMembers() }
+            pairs = try reader.members(budget: check.budget).map { ($0, writer) }
+            if try compatibleCount(of: pairs, upTo: pairs.count) == pairs.count { return }
+        } else if writer.isConjunction {
             var parts = try writer.members(budget: check.budget)
             if reader.isChoice { parts.removeAll { !$0.isChoice } }
             if try compatibleCount(of: parts.map { (reader, $0) }, upTo: 1) == 1 { return }

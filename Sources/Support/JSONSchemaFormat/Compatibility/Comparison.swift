@@ -2,7 +2,7 @@ internal import SchemaFormat
 
 /// Decides whether a reader's schema is at least as loose as a writer's, by the rules that users know from
 /// Confluent's registry. As there, changes within `if`, `then`, `else`, `contains`, `propertyNames` and
-/// `patternProperties` are not judged.
+/// `patternProperties` are not judged, nor are names in `required` that `properties` does not list.
 ///
 /// A pair that is met again within itself is assumed to be compatible, which ends recursion. If it then
 /// fails, all that was concluded since is forgotten. Failures rest on no assumption, and are kept.
@@ -13,7 +13,7 @@ final class Comparison {
     }
 
     /// The steps for each pair and finding that is kept, so that the budget bounds memory too.
-    static let storageStepCount = 8
+    private static let storageStepCount = 8
 
     let policy: CompatibilityPolicy
     let budget = Budget(for: "comparing the schemas", stepCount: SchemaLimits.comparisonStepCount)

@@ -90,7 +90,7 @@ struct Facet: Hashable {
         if node.isFalse { return [.nothing] }
         var kinds: [Kind] = node.types.count > 1 ? [.typeList] : node.types.map(Kind.type)
         if node.types.isEmpty {
-            // Whoever writes `properties` means an object, also without saying so.
+            // Keywords imply their type here: a schema with `properties` is meant for objects.
             if node.objects != nil { kinds.append(.type(.object)) }
             if node.arrays != nil { kinds.append(.type(.array)) }
             if node.strings != nil { kinds.append(.type(.string)) }

@@ -61,7 +61,7 @@ private struct Fingerprint {
     }
 
     private mutating func append(_ value: OrderedJSON) throws(SchemaError) {
-        try budget.spend(1)
+        try budget.spend(3)
         switch value {
         case .null: text += "n"
         case .bool(let value): text += value ? "t" : "f"
@@ -74,6 +74,8 @@ private struct Fingerprint {
             text += "["
             for value in values { try append(value) }
         case .object(let fields):
+            // Sorting compares each key once for each bit of their count.
+            try budget.spend(fields.count * (Int.bitWidth - fields.count.leadingZeroBitCount))
             text += "{"
             for (key, value) in fields.sorted(by: { $0.key < $1.key }) {
                 try append(.text(key))
