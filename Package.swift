@@ -69,7 +69,7 @@ func tests(
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
     "RemoteLog", "SchemaFormat", "JSONSchemaFormat",
-    "LogStorage", "KafkaProtocol", "ProtocolSchema",
+    "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
 ]
 
@@ -325,6 +325,7 @@ let package = Package(
             ["Base", "TextFormats", "SystemIO", "CLinux", "SimulationKit", "CAllocationCounter"]),
         tests("RecordFormatTests", ["Base", "OpenTelemetry", "RecordFormat", "CAllocationCounter"]),
         tests("JSONSchemaFormatTests", ["TextFormats", "SchemaFormat", "JSONSchemaFormat"]),
+        tests("ProtobufFormatTests", ["TextFormats", "SchemaFormat", "ProtobufFormat"]),
         tests("SettingsTests", ["Base", "Settings", "LogStorage"]),
         tests(
             "LogStorageTests",

@@ -284,11 +284,14 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "FormatTests", level: testLevel, ["Base", "SystemIO", "RecordFormat", "LogStorage"], system: testing),
     ModuleRule(
+        "ProtobufFormatTests", level: testLevel, ["TextFormats", "SchemaFormat", "ProtobufFormat"],
+        system: testing),
+    ModuleRule(
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
             "RemoteLog", "SchemaFormat", "JSONSchemaFormat",
-            "LogStorage", "KafkaProtocol", "ProtocolSchema",
+            "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
         ],
         system: testing),

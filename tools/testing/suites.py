@@ -50,6 +50,7 @@ _SPECIAL = [
     Suite("RecordFormatTests", uses_python=True),
     Suite("BaseTests", uses_libraries=False),
     Suite("FuzzTests", has_threads=False),
+    Suite("ProtobufFormatTests", uses_libraries=False, has_threads=False),
     TIDY,
 ]
 

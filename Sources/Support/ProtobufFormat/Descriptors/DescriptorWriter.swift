@@ -81,8 +81,8 @@ struct DescriptorWriter {
         case .string(let bytes) where type == .scalar(.bytes):
             part.set("default_value", text: StringLiteral.escaped(bytes, keepsUnicode: false))
         case .word(let word):
-            part.set(
-                "default_value", text: Spelling.integer(word) == nil ? word : Spelling.normalizedNumber(word))
+            let isInteger = type != .scalar(.bytes) && Spelling.integer(word) != nil
+            part.set("default_value", text: isInteger ? Spelling.normalizedNumber(word) : word)
         case let value: part.set("default_value", text: value?.text)
         }
         part.set(field.options, of: .field)

@@ -32,10 +32,7 @@ struct RecordDecoder {
                 guard let index = fields.index(ofNumber: tag.number) else { continue }
                 let field = fields[index]
                 if tag.type == field.type.wireType {
-                    // An unknown constant in a map drops the whole entry, which `entries` sees to.
-                    guard pool.admits(value.bits, as: field.type) || pool.messages[type].isMapEntry else {
-                        continue
-                    }
+                    if !pool.messages[type].isMapEntry, try !isKnown(value, of: field.type) { continue }
                     if let oneof = field.oneof, let other = chosen.updateValue(index, forKey: oneof),
                         other != index
                     {
@@ -57,6 +54,14 @@ struct RecordDecoder {
         return contents
     }
 
+    /// A number that a closed enum lacks is an unknown field. In a map this applies to its whole entry.
+    private func isKnown(_ value: WireValue, of type: FieldType) throws(RecordError) -> Bool {
+        guard let entry = type.message, let valueType = pool.mapEntry(type)?.value.type,
+            case .enumeration = valueType
+        else { return pool.admits(value.bits, as: type) }
+        return pool.admits(try contents(of: entry, [value])[1]?.last?.bits ?? 0, as: valueType)
+    }
+
     /// The entries of a map. Of those with the same key, the last one counts.
     private func entries(of type: Int, _ values: [WireValue]) throws(RecordError) -> [(
         key: String, value: [WireValue]
@@ -67,7 +72,6 @@ struct RecordDecoder {
         for entry in values {
             let contents = try contents(of: type, [entry])
             let (key, value) = (contents[0]?.last ?? WireValue(), contents[1] ?? [])
-            guard pool.admits(value.last?.bits ?? 0, as: fields[1].type) else { continue }
             entries.append((ScalarJSON.text(of: key, as: keyType, in: bytes), value))
         }
         return entries.grouped(by: \.key).compactMap(\.last)

@@ -55,8 +55,7 @@ enum OptionParser {
         if try tokens.accept("<") { return try message(&tokens, closing: ">", depth: depth) }
         let sign = try tokens.accept("-") ? "-" : ""
         if tokens.kind == .identifier { return .word(try sign + tokens.dottedName()) }
-        let digits = tokens.text.lowercased().hasSuffix("f") ? String(tokens.text.dropLast()) : tokens.text
-        guard Spelling.integer(tokens.text) != nil || Spelling.decimal(digits) != nil else {
+        guard Spelling.integer(tokens.text) != nil || Spelling.float(tokens.text) != nil else {
             throw tokens.unexpected("a value")
         }
         return .word(try sign + tokens.advance())

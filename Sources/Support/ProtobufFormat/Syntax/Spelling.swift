@@ -51,10 +51,15 @@ enum Spelling {
         word.utf8.allSatisfy { isDigit($0) || "+-.eE".utf8.contains($0) } ? Double(word) : nil
     }
 
+    /// Reads a decimal number in an option's value, where it may end with `f`.
+    static func float(_ word: String) -> Double? {
+        decimal(word.hasSuffix("f") || word.hasSuffix("F") ? String(word.dropLast()) : word)
+    }
+
     /// A number in its shortest decimal form. Other words stay as they are.
     static func normalizedNumber(_ word: String) -> String {
         if let integer = integer(word), integer != 0 || !word.hasPrefix("-") { return String(integer) }
-        guard let value = decimal(word), value.isFinite else { return word }
+        guard let value = float(word), value.isFinite else { return word }
         guard let whole = UInt64(exactly: value.magnitude) else { return value.description }
         return (value.sign == .minus ? "-" : "") + String(whole)
     }

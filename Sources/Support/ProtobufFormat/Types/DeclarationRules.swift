@@ -31,6 +31,8 @@ enum DeclarationRules {
     /// protoc refuses entries that are written out, but Confluent's clients send them.
     private static func check(mapEntry entry: MessageDeclaration) throws(SchemaError) {
         let fields = entry.fields.sorted { $0.number < $1.number }
+        try entry.place.check(
+            Spelling.isIdentifier(entry.name), "the name of a map needs a letter before its first digit")
         let members = entry.members
         let otherCounts: [Int] = [
             entry.oneofs.count, entry.extensionRanges.count, members.messages.count, members.enums.count,
@@ -96,7 +98,8 @@ enum DeclarationRules {
     private static func fits(_ value: Option.Value, _ type: FieldType, in pool: TypePool) -> Bool {
         switch (type, value) {
         case (.scalar(.string), _): return value.text != nil
-        case (.scalar(.bytes), .string): return true
+        // Confluent's clients print the default of bytes without quotes.
+        case (.scalar(.bytes), .string), (.scalar(.bytes), .word): return true
         case (.scalar(.bool), .word(let word)): return Bool(word) != nil
         case (.scalar(.float), .word(let word)), (.scalar(.double), .word(let word)):
             let isNumber = Spelling.integer(word) != nil || Spelling.decimal(word) != nil
