@@ -125,6 +125,16 @@ struct ProtoPrintingTests {
         #expect(try stored.json(bytes("00 0a 00")) == #"{"m":{"false":{}}}"#)
     }
 
+    @Test func aGroupInADescriptorDoesNotShiftTheIndexesAfterIt() throws {
+        // This is the descriptor of `message A { optional group G = 1 {} message B {} }`.
+        let descriptor = "22 19 0a 01 41 12 0a 0a 01 67 18 01 28 0a 32 01 47 1a 03 0a 01 47 1a 03 0a 01 42"
+        for form in [SchemaForm.canonical, .normalized, .serialized] {
+            let stored = try schema(schema(Base64.text(bytes(descriptor))).text(form))
+            #expect(stored.name([4, 0, 2]) == "A.B")
+            #expect(try stored.json(bytes("00 0b 0c")) == #"{"g":{}}"#)
+        }
+    }
+
     @Test(arguments: [
         ("22 05", "is no file descriptor"),
         ("62 08 65 64 69 74 69 6f 6e 73", "editions are not supported"),
@@ -133,7 +143,7 @@ struct ProtoPrintingTests {
         ("22 04 0a 02 41 7b", #"invalid name "A{""#),
         ("22 0c 0a 01 41 12 07 0a 01 61 28 05 48 00", "oneof that does not exist"),
         ("22 0d 0a 01 41 12 08 0a 01 61 28 05 3a 01 5d", "invalid default"),
-        ("22 0d 0a 01 41 12 08 0a 01 61 28 0a 32 01 41", "not declared beside it"),
+        ("22 0f 0a 01 41 12 0a 0a 01 61 18 01 28 0a 32 01 41", "a message of its name beside it"),
         ("22 03 0a 01 41 22 03 0a 01 41", "already defined"),
     ])
     func faultyDescriptorsAreRefusedWithoutALine(descriptor: String, cause: String) {

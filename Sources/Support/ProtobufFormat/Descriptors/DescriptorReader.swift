@@ -51,7 +51,14 @@ struct DescriptorReader {
         -> (members: Members, fields: [FieldDeclaration])
     {
         let messages = try descriptor.list(messageKey).map(message)
-        var unused = NameDictionary(messages.map { ($0.name, $0) }) { $1 }
+        let groups = (descriptor.list("field") + descriptor.list("extension")).filter {
+            $0.constant("type") == "group"
+        }
+        let groupNames = NameSet(groups.compactMap { Spelling.parts($0["type_name"]?.text ?? "").last })
+        // A body before another message stays where it is, or that message would get another index.
+        let last = messages.lastIndex { !$0.isMapEntry && !groupNames.contains($0.name) } ?? -1
+        let movable = messages[(last + 1)...]
+        var unused = NameDictionary(movable.map { ($0.name, $0) }) { $1 }
         var fields: [FieldDeclaration] = []
         for item in descriptor.list("field") { fields.append(try field(item, bodies: &unused)) }
         var members = Members(enums: try descriptor.list("enum_type").map(enumeration))
@@ -60,7 +67,7 @@ struct DescriptorReader {
             for item in same { block.fields.append(try field(item, bodies: &unused)) }
             members.extends.append(block)
         }
-        members.messages = messages.filter { unused[$0.name] != nil }
+        members.messages = Array(messages[..<movable.startIndex]) + movable.filter { unused[$0.name] != nil }
         return (members, fields)
     }
 
@@ -101,10 +108,11 @@ struct DescriptorReader {
             options: descriptor.options(.field))
         if isProto3, field.label == .optional, !descriptor.flag("proto3_optional") { field.label = nil }
         if kind == "group" {
-            guard let name = Spelling.parts(type).last, let body = bodies.removeValue(forKey: name) else {
-                throw field.error("is a group whose message is not declared beside it")
+            if let name = Spelling.parts(type).last, let body = bodies.removeValue(forKey: name) {
+                field.content = .group(body)
+            } else {
+                field.options.append(.delimited)
             }
-            field.content = .group(body)
         }
         // Confluent's registry ignores defaults in descriptors of proto3 instead of refusing them.
         if !isProto3, let text = descriptor["default_value"]?.text {

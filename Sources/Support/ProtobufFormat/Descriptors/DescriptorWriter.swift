@@ -74,7 +74,8 @@ struct DescriptorWriter {
         if case .scalar(let scalar) = type {
             part.set("type", constant: scalar.rawValue)
         } else {
-            part.set("type", constant: field.isGroup ? "group" : type.message == nil ? "enum" : "message")
+            part.set(
+                "type", constant: field.isEncodedAsGroup ? "group" : type.message == nil ? "enum" : "message")
             part.set("type_name", text: pool.absoluteName(of: type))
         }
         switch field.options.value("default") {

@@ -1,7 +1,7 @@
 /// An option such as `deprecated = true` or `(confluent.field_meta).doc = "Net price"`.
-struct Option {
+struct Option: Sendable {
     /// A part of an option's name, or a key in its value.
-    struct Key {
+    struct Key: Sendable {
         var name: String
         var isExtension = false
 
@@ -11,13 +11,13 @@ struct Option {
 
     typealias Entry = (key: Key, value: Value)
 
-    enum Value {
+    enum Value: Sendable {
         case string([UInt8])
         /// A number, a Boolean or an enum's constant, as it was written.
         case word(String)
         /// The items are never lists.
         case list([Value])
-        case message([Entry])
+        case message([(key: Key, value: Value)])
 
         var text: String? {
             if case .string(let bytes) = self { String(validating: bytes, as: UTF8.self) } else { nil }
@@ -39,6 +39,16 @@ struct Option {
 }
 
 extension Option {
+    /// Marks a field as a group whose message is declared separately, as Protobuf's editions do. A text can
+    /// then keep the order that the messages had in a descriptor.
+    static var delimited: Option {
+        Option(key: Key(name: "features"), path: [Key(name: "message_encoding")], value: .word("DELIMITED"))
+    }
+
+    var isDelimited: Bool {
+        value.word == "DELIMITED" && ([key] + path).map(\.inName) == ["features", "message_encoding"]
+    }
+
     init(_ name: String, _ value: Value) { self.init(key: Key(name: name), value: value) }
 }
 

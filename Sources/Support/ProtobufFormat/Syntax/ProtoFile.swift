@@ -91,6 +91,7 @@ struct FieldDeclaration: Sendable {
     var place = Place.unknown
 
     var isGroup: Bool { if case .group = content { true } else { false } }
+    var isEncodedAsGroup: Bool { isGroup || options.contains(where: \.isDelimited) }
     var isRepeated: Bool { if case .map = content { true } else { label == .repeated } }
     var jsonName: String? { options.value("json_name")?.text }
 

@@ -83,7 +83,8 @@ enum DeclarationRules {
             field.options.flag("packed") != true || (field.isRepeated && type.isPackable),
             "is packed, which only repeated numbers, Booleans and enums can be")
         if let index = type.message, pool.messages[index].isMapEntry {
-            try field.check(field.isRepeated && !field.isGroup, "has a map entry as its type, but is no map")
+            try field.check(
+                field.isRepeated && !field.isEncodedAsGroup, "has a map entry as its type, but is no map")
         }
         if isProto3, case .enumeration(let index) = type {
             try field.check(!pool.enums[index].isClosed, "has an enum of proto2, which proto3 cannot use")

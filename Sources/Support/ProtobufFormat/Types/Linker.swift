@@ -136,7 +136,7 @@ struct Linker {
         -> Field
     {
         var type = try type(named: declaration.typeName, from: scope, at: declaration.place)
-        if declaration.isGroup, let index = type.message { type = .group(index) }
+        if declaration.isEncodedAsGroup { type = try group(declaration, of: type, in: scope) }
         try DeclarationRules.check(declaration, of: type, in: pool, isProto3: isProto3)
         let prefersPacking = declaration.options.flag("packed") ?? isProto3
         return Field(
@@ -146,6 +146,16 @@ struct Linker {
             isPacked: declaration.isRepeated && type.isPackable && prefersPacking,
             needsUTF8: isProto3 && type == .scalar(.string),
             hasPresence: declaration.label != nil || oneof != nil || type.message != nil, oneof: oneof)
+    }
+
+    private func group(_ field: FieldDeclaration, of type: FieldType, in scope: Int) throws(SchemaError)
+        -> FieldType
+    {
+        guard !isProto3, let index = type.message, let name = Spelling.parts(field.typeName).last,
+            name.lowercased() == field.name, name.utf8.prefix(1).allSatisfy(Spelling.isCapital),
+            let sibling = pool.symbols[scope].children[name], pool.symbols[sibling].type == type
+        else { throw field.error("is delimited, which needs proto2 and a message of its name beside it") }
+        return .group(index)
     }
 
     private mutating func link(_ service: ServiceDeclaration, in outer: Int) throws(SchemaError) {
