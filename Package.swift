@@ -68,7 +68,7 @@ func tests(
 
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-    "RemoteLog", "SchemaFormat", "JSONSchemaFormat",
+    "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat",
     "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
 ]
@@ -326,6 +326,7 @@ let package = Package(
         tests("RecordFormatTests", ["Base", "OpenTelemetry", "RecordFormat", "CAllocationCounter"]),
         tests("JSONSchemaFormatTests", ["TextFormats", "SchemaFormat", "JSONSchemaFormat"]),
         tests("ProtobufFormatTests", ["TextFormats", "SchemaFormat", "ProtobufFormat"]),
+        tests("AvroFormatTests", ["TextFormats", "SchemaFormat", "AvroFormat", "CAllocationCounter"]),
         tests("SettingsTests", ["Base", "Settings", "LogStorage"]),
         tests(
             "LogStorageTests",

@@ -1,7 +1,7 @@
 /// Every fuzzer there is. CI runs each of them briefly, `tools/fuzz NAME` runs one under libFuzzer.
 let allFuzzers: [Fuzzer] =
     commandLineFuzzers + producerFuzzers + recordFuzzers + formatFuzzers + messageFuzzers + settingsFuzzers
-    + storeFuzzers + bucketFuzzers + mirrorFuzzers + protobufFuzzers + jsonSchemaFuzzers
+    + storeFuzzers + bucketFuzzers + mirrorFuzzers + protobufFuzzers + jsonSchemaFuzzers + avroFuzzers
     + metadataFuzzers + securityFuzzers + keystoreFuzzers + telemetryFuzzers + journalFuzzers
 
 /// Fuzzers with a fault, to show that the harness and libFuzzer catch each kind. Not among `allFuzzers`.

@@ -210,6 +210,9 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "ObjectStoreTests", level: testLevel, ["Base", "SystemIO", "ObjectStore", "SimulationKit"],
         system: testing),
+    ModuleRule(
+        "AvroFormatTests", level: testLevel,
+        ["TextFormats", "SchemaFormat", "AvroFormat", "CAllocationCounter"], system: testing),
     ModuleRule("SettingsTests", level: testLevel, ["Base", "Settings", "LogStorage"], system: testing),
     ModuleRule(
         "ReplicationTests", level: testLevel,
@@ -290,7 +293,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-            "RemoteLog", "SchemaFormat", "JSONSchemaFormat",
+            "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat",
             "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
         ],

@@ -4,7 +4,7 @@ internal import TextFormats
 /// Joins parts such as `.name` and `[0]`. The middle of a long path is left out.
 func pathText(_ parts: [String]) -> String {
     let endCount = 8
-    var parts = parts
+    var parts: [String] = parts.map { $0.count > 100 ? $0.prefix(100) + "(...)" : $0 }
     if parts.count > 2 * endCount { parts[endCount..<parts.count - endCount] = [".(...)"] }
     return String(parts.joined().drop { $0 == "." })
 }

@@ -3,6 +3,7 @@ internal import TextFormats
 
 /// A value on its way between a payload and JSON or a program's type.
 public enum AvroValue: Sendable {
+    /// A field of a record, or an item of a map.
     public typealias Entry = (key: String, value: AvroValue)
 
     case null

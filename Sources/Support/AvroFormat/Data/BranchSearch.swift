@@ -37,7 +37,9 @@ struct BranchSearch {
         var (preferred, likely, others): ([Candidate], [Candidate], [Candidate]) = ([], [], [])
         for (branch, part) in union.parts.enumerated() {
             let type = types[part]
-            if isMade(for: value, type) {
+            if case .named(let name, _) = value, type.name?.simple == name {
+                preferred.insert(Candidate(branch: branch, value: value), at: 0)
+            } else if isMade(for: value.plain, type) {
                 preferred.append(Candidate(branch: branch, value: value))
             } else if JSONShape(of: type) == shape {
                 likely.append(Candidate(branch: branch, value: value))
@@ -51,7 +53,6 @@ struct BranchSearch {
     /// Whether a type holds a value without converting or rounding it.
     private func isMade(for value: AvroValue, _ type: AvroType) -> Bool {
         switch (value, type.kind) {
-        case (.named(let name, let inner), _): type.name?.simple == name || isMade(for: inner, type)
         case (.text, .string), (.text, .enum), (.real, .double): true
         case (.integer, .int), (.integer, .long): type.logicalType == nil
         case (.digits(let digits), .int), (.digits(let digits), .long):

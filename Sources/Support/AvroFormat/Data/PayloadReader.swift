@@ -64,12 +64,15 @@ struct PayloadReader: ~Escapable {
         case .enum: _ = try symbolIndex(of: types[index])
         case .union: try skip(branch(of: types[index]), of: types, depth: depth)
         case .record:
-            for (field, part) in types[index].parts.enumerated() {
-                do {
-                    try skip(part, of: types, depth: depth + 1)
-                } catch {
-                    throw error.within(.field(types[index].fields[field].name))
+            let parts = types[index].parts
+            var field = 0
+            do {
+                while field < parts.count {
+                    try skip(parts[field], of: types, depth: depth + 1)
+                    field += 1
                 }
+            } catch {
+                throw error.within(.field(types[index].fields[field].name))
             }
         case .array, .map:
             let part = types[index].parts[0]
@@ -104,7 +107,7 @@ struct PayloadReader: ~Escapable {
 
     mutating func branch(of union: AvroType) throws(Refusal) -> TypeIndex {
         let index = Int(try long())
-        guard union.parts.indices.contains(index) else { throw Refusal("the union has no branch \(index)") }
+        guard index >= 0, index < union.parts.count else { throw Refusal("the union has no branch \(index)") }
         return union.parts[index]
     }
 
@@ -114,9 +117,9 @@ struct PayloadReader: ~Escapable {
             if let end = items.blockEnd, end != position { throw Refusal("a block states a wrong size") }
             let count = try long()
             if count == 0 { return false }
-            let size: Int? = count < 0 ? try length() : nil
+            let size: Int? = count < 0 ? Int(try long()) : nil
             items.leftInBlock = count.magnitude
-            items.blockEnd = size.map { [position] in position + $0 }
+            items.blockEnd = size.map { [position] in position &+ $0 }
         }
         items.leftInBlock -= 1
         items.index += 1

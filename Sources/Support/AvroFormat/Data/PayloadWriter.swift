@@ -123,7 +123,7 @@ struct PayloadWriter {
     /// Writes the first branch that accepts the value. It begins with the form that `PayloadPrinter` writes,
     /// so that a map such as `{"map": {}}` is read back as it was meant.
     private mutating func writeBranch(_ value: AvroValue, of union: AvroType, depth: Int) throws(Refusal) {
-        if case .null = value, let branch = union.indexes["null"] { return append(number: branch) }
+        if case .null = value.plain, let branch = union.indexes["null"] { return append(number: branch) }
         let search = BranchSearch(union: union, types: types)
         var closest: Refusal?
         /// Keeps the refusal that came from deepest within the value.
@@ -137,12 +137,13 @@ struct PayloadWriter {
             } catch {
                 if error.isBeyondLimit { throw error }
                 bytes.removeLast(bytes.count - start)
-                let isCloser = error.steps.count > closest?.steps.count ?? -1
-                if isLabelled || candidate.isLikely && isCloser { closest = error }
+                let isCloser = error.steps.count + (isLabelled ? 1 : 0) > closest?.steps.count ?? -1
+                if candidate.isLikely, isCloser { closest = error }
                 return false
             }
         }
         if isInDefault {
+            // Since Avro 1.12 a default belongs to the first branch that it fits.
             for branch in union.parts.indices where try attempt(.init(branch: branch, value: value)) {
                 return
             }
