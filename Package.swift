@@ -203,7 +203,7 @@ let layers: [[Target]] = [
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing", "Mirror", "Queues",
+                "ClusterRules", "Balancing", "Mirror", "Queues", "SchemaFormat", "Schemas",
             ]),
         library("EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"])),
 
@@ -264,7 +264,8 @@ let layers: [[Target]] = [
             "AdminHTTP",
             [
                 "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
-                "Mirror", "Names", "Queues", "RecordFormat", "Security", "Settings", "SystemIO",
+                "Mirror", "Names", "Queues", "RecordFormat", "SchemaFormat", "Schemas", "Security",
+                "Settings", "SystemIO",
                 "TextFormats", "Transport",
             ])),
 

@@ -123,7 +123,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing", "Mirror", "Queues",
+            "ClusterRules", "Balancing", "Mirror", "Queues", "SchemaFormat", "Schemas",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminViews", level: 5,
@@ -142,7 +142,8 @@ let moduleRules: [ModuleRule] = [
         "AdminHTTP", level: 6,
         [
             "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
-            "Mirror", "Names", "Queues", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+            "Mirror", "Names", "Queues", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings",
+            "SystemIO", "TextFormats",
             "Transport",
         ], system: ["Synchronization"]),
     ModuleRule(

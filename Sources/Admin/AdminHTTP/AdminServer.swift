@@ -218,7 +218,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             if !isStopping { suspendedCount += 1 }
             return isStopping
         }
-        if isLate { return resume(RequestRefusal.stopping.answer) }
+        if isLate { return resume(RequestRefusal.stopping.answer(at: request.path)) }
         dispatch(request, on: connection) { [self] answer in
             resume(answer)
             monitor.locked {

@@ -16,6 +16,8 @@ struct Endpoint: Sendable {
     let name: String
     let summary: String
     var parameters: [Parameter] = []
+    /// Whether the handler reads the query itself.
+    var takesAnyParameter = false
     /// Of the request.
     var body: Schema?
     var status = 200

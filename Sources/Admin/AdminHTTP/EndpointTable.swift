@@ -14,7 +14,7 @@ enum EndpointTable {
         BalanceEndpoints.all, MirrorEndpoints.all, HistoryEndpoints.all, UserEndpoints.all,
         AccessControlEndpoints.all,
         QuotaEndpoints.all, TransactionEndpoints.all, TopicGroupEndpoints.all, KeyedWriteEndpoints.all,
-        LoginEndpoints.all, PermissionEndpoints.all, QueueEndpoints.all,
+        LoginEndpoints.all, PermissionEndpoints.all, QueueEndpoints.all, PastedSchemaEndpoints.all,
     ]
 
     /// The endpoint of a request, and the values of the parameters in its path.
@@ -35,6 +35,7 @@ enum EndpointTable {
             if endpoint.method == method { return (endpoint, values) }
             allowed.append(endpoint.method)
         }
+        if let endpoint = RegistryEndpoint.find(method, parts) { return (endpoint, [:]) }
         if allowed.isEmpty { throw unknown(path) }
         if allowed.contains("GET") { allowed.append("HEAD") }
         let list = allowed.joined(separator: ", ")
@@ -90,7 +91,7 @@ extension AdminServer {
         if !endpoint.isOpen, request.authorization == nil, !settings.hosts.accept(request.host) {
             throw .foreignHost(request.host ?? "")
         }
-        for (name, value) in request.query {
+        for (name, value) in request.query where !endpoint.takesAnyParameter {
             guard let value = PercentText.decode(value) else { throw EndpointTable.undecodable(value) }
             let known = endpoint.parameters.filter { $0.place == .query }.map(\.name)
             guard known.contains(name) else {
@@ -136,7 +137,7 @@ extension AdminServer {
                 }
                 done(answer)
             case .failure(let refusal):
-                var answer = refusal.answer
+                var answer = refusal.answer(at: request.path)
                 if refusal.status == 401 && request.isFromConsole {
                     // For Basic browsers would show a dialog of their own.
                     answer.headers = [("WWW-Authenticate", "Console realm=\"dmq\"")]

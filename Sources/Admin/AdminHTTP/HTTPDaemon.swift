@@ -69,7 +69,8 @@ struct HTTPDaemon {
         exchange.isComplete = true
         server.requestArrived(on: exchange.connection, isReading: exchange.request.method == "GET")
         let answer =
-            exchange.isTooLong ? RequestRefusal.bodyTooLong.answer : server.immediateAnswer(exchange.request)
+            exchange.isTooLong
+            ? RequestRefusal.bodyTooLong.answer(at: exchange.path) : server.immediateAnswer(exchange.request)
         if let answer { return send(answer, exchange, server, call.connection) }
         // Suspended in the next call. If it were now, the library would read once more when it resumes, and
         // drop the response for a client that has shut down its sending side.
@@ -83,16 +84,17 @@ struct HTTPDaemon {
         exchange.isLast = !server.requestBegan(on: connection)
         if exchange.isLast && !EndpointTable.isForMonitoring(exchange.request) {
             server.counters.noteRefusedConnection()
-            var answer = RequestRefusal.tooManyConnections.answer
+            var answer = RequestRefusal.tooManyConnections.answer(at: exchange.path)
             answer.headers.append(("Retry-After", "1"))
             return send(answer, exchange, server, call.connection)
         }
         // What is refused for its head is refused before its body is read.
         if HTTPExchange.announcesTooMuch(call, limit: server.settings.bodyByteCount) {
-            return send(RequestRefusal.bodyTooLong.answer, exchange, server, call.connection)
+            return send(
+                RequestRefusal.bodyTooLong.answer(at: exchange.path), exchange, server, call.connection)
         }
         if HTTPExchange.announcesBody(call), let refusal = server.refusal(ofHead: exchange.request) {
-            return send(refusal.answer, exchange, server, call.connection)
+            return send(refusal.answer(at: exchange.path), exchange, server, call.connection)
         }
         return .YES
     }

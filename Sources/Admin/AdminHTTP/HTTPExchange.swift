@@ -15,7 +15,7 @@ final class HTTPExchange: @unchecked Sendable {
     private let acceptedTypes: String?
     private let acceptedEncodings: String?
     private let knownTag: String?
-    private(set) var query: [String: String] = [:]
+    private(set) var query: [(name: String, value: String)] = []
     private(set) var body: [UInt8] = []
     private let bodyLimit: Int
     /// Bytes of the body that came, those that were thrown away included.
@@ -52,7 +52,7 @@ final class HTTPExchange: @unchecked Sendable {
             { context, _, name, value in
                 guard let context, let name else { return .NO }
                 let exchange = Unmanaged<HTTPExchange>.fromOpaque(context).takeUnretainedValue()
-                exchange.query[String(cString: name)] = value.map { String(cString: $0) } ?? ""
+                exchange.query.append((String(cString: name), value.map { String(cString: $0) } ?? ""))
                 return .YES
             }, Unmanaged.passUnretained(self).toOpaque())
     }

@@ -4,8 +4,8 @@ struct HTTPRequest: Sendable {
     let method: String
     /// As it came: its parts may have percent signs.
     let path: String
-    /// As they came. Each name once; of several of one name the last.
-    let query: [String: String]
+    /// As they came. Of several with one name, most endpoints use the last.
+    let query: [(name: String, value: String)]
     let body: [UInt8]
     let origin: RequestOrigin
     /// The headers `Host` and `Authorization`.

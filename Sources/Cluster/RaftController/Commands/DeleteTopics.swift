@@ -53,6 +53,13 @@ public struct DeleteTopics: MutatingCommand {
                     throw CommandRefusal(
                         .topicDeletionDisabled, "topics may not be deleted: delete.topic.enable is false")
                 }
+                if topic.name == SchemaTopic.name, image.ownsSchemaTopic, !image.mirrors.isReadOnly(topic.id)
+                {
+                    throw CommandRefusal(
+                        .policyViolation,
+                        "topic \(topic.name) has all schemas of the registry; to delete them, first set "
+                            + "\(SchemaTopic.writerSetting)=external on it")
+                }
                 guard removed.insert(topic.id).inserted else {
                     throw CommandRefusal(.invalidRequest, "topic \(topic.name) is named more than once")
                 }

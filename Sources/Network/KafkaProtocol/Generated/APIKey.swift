@@ -103,6 +103,8 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case mirrorProgress = 242
     case scrub = 250
     case readReplica = 251
+    case schemaRegistry = 252
+    case readSchemas = 253
 }
 
 extension APIKey {
@@ -362,6 +364,8 @@ extension APIKey {
         "",  // 249
         "Scrub",  // 250 Scrub
         "ReadReplica",  // 251 ReadReplica
+        "SchemaRegistry",  // 252 SchemaRegistry
+        "ReadSchemas",  // 253 ReadSchemas
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -620,6 +624,8 @@ extension APIKey {
         0...0,  // 249
         0...0,  // 250 Scrub
         0...0,  // 251 ReadReplica
+        0...0,  // 252 SchemaRegistry
+        0...0,  // 253 ReadSchemas
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -878,5 +884,7 @@ extension APIKey {
         Int16.max,  // 249
         0,  // 250 Scrub
         0,  // 251 ReadReplica
+        0,  // 252 SchemaRegistry
+        0,  // 253 ReadSchemas
     ]
 }

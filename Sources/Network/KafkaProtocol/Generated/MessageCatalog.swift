@@ -104,6 +104,8 @@ public enum MessageCatalog {
         MirrorProgressRequest.self,
         ScrubRequest.self,
         ReadReplicaRequest.self,
+        SchemaRegistryRequest.self,
+        ReadSchemasRequest.self,
     ]
 
     /// By API key.
@@ -207,6 +209,8 @@ public enum MessageCatalog {
         MirrorProgressResponse.self,
         ScrubResponse.self,
         ReadReplicaResponse.self,
+        SchemaRegistryResponse.self,
+        ReadSchemasResponse.self,
     ]
 
     /// By name.

@@ -38,6 +38,7 @@ final class NodeAssembly: @unchecked Sendable {
             TieringService.self,
             IntegrityService.self,
             MirrorService.self,
+            SchemaService.self,
             TelemetryService.self,
             ConsumerLagReader.self,
             HistoryService.self,
@@ -238,7 +239,7 @@ final class NodeAssembly: @unchecked Sendable {
             if let found = known.withLock({ $0[name] }) { return found }
             let count = image.topics[name]?.partitions.first?.replicas.count ?? 1
             let parsed = TopicSettingValues(broker: values, own: own, replicationFactor: max(count, 1))
-                .logConfiguration
+                .logConfiguration(of: name)
             known.withLock { $0[name] = parsed }
             return parsed
         }

@@ -130,7 +130,7 @@ enum DeleteRecordsHandler {
                 return one
             }
         }
-        context.broker.awaitDisk(.directories(directories), write, then)
+        context.broker.awaitWorker(.directories(directories), write, then)
     }
 
     // MARK: The followers' logs

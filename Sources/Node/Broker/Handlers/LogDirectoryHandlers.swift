@@ -194,7 +194,7 @@ enum LogDirectoryHandlers {
             }.map(\.path)
             return zip(wishes, errors).map { failed.contains($0.path) ? .kafkaStorageError : $1 }
         }
-        context.broker.awaitDisk(.directories(accepted), sync, then)
+        context.broker.awaitWorker(.directories(accepted), sync, then)
     }
 
     private static func answer(_ wishes: [Wish], _ errors: [ErrorCode], _ context: RequestContext) {

@@ -210,6 +210,8 @@ public enum TopicSettings {
         row(takesDeadLetters),
         row(minimumInSyncReplicas), row(uncleanLeaderElection), row(leaderThrottledReplicas),
         row(followerThrottledReplicas), row(balancerExclude),
+        row(keyValidation), row(valueValidation), row(keySubject), row(valueSubject), row(schemaCheck),
+        row(schemaViolations), row(schemaWriter),
     ]
 
     private static func row<Value>(

@@ -12,8 +12,8 @@ struct ReplicaSettings {
     /// Nil unless the topic has `remote.storage.enable`.
     let localRetention: RetentionLimits?
 
-    init(_ values: TopicSettingValues) {
-        log = values.logConfiguration
+    init(_ values: TopicSettingValues, of topic: String) {
+        log = values.logConfiguration(of: topic)
         minimumInSyncReplicas = values[TopicSettings.minimumInSyncReplicas]
         throttledLeaders = values[TopicSettings.leaderThrottledReplicas]
         throttledFollowers = values[TopicSettings.followerThrottledReplicas]
@@ -22,6 +22,17 @@ struct ReplicaSettings {
 }
 
 extension TopicSettingValues {
+    /// Records of other topics cannot be read without their schemas, so retention spares `_schemas`.
+    func logConfiguration(of topic: String) -> LogConfiguration {
+        var result = logConfiguration
+        guard topic == SchemaTopic.name else { return result }
+        (result.retentionMilliseconds, result.retentionByteCount) = (-1, -1)
+        // Nodes read the topic only on demand, and must not miss a deletion however late they come.
+        result.deleteRetentionMilliseconds = .max
+        if SchemaTopic.isOwned(topic, settings: own) { result.cleanupPolicy.remove(.delete) }
+        return result
+    }
+
     /// As the topic's logs take them.
     var logConfiguration: LogConfiguration {
         var result = LogConfiguration()

@@ -60,7 +60,8 @@ final class PartitionUpkeep {
     func metadataChanged(_ delta: MetadataDelta) {
         guard quorumMember.controller.isActive, !quorumMember.isAlone else { return }
         for (id, change) in delta.topics where change.isNew {
-            guard let topic = quorumMember.controller.image.topics[id], InternalTopics.contains(topic.name),
+            guard let topic = quorumMember.controller.image.topics[id],
+                InternalTopics.contains(topic.name) || topic.name == SchemaTopic.name,
                 topic.partitions.contains(where: { $0.replicas.count < GrowReplicas.usualFactor })
             else { continue }
             // Not while the controller applies records.
@@ -70,7 +71,8 @@ final class PartitionUpkeep {
 
     /// - Parameter joined: a broker that has just become active.
     func growReplicas(joined: Int32? = nil) {
-        let command = InternalTopics.growReplicas(core.settings, joined: joined)
+        let command = InternalTopics.growReplicas(
+            core.settings, quorumMember.controller.image, joined: joined)
         quorumMember.controller.submit(command) { [weak self] result in
             guard let self, case .success(let count) = result, count > 0 else { return }
             core.logger.log(.info, "replicas added", [LogField("partitions", count)])

@@ -94,7 +94,7 @@ final class BrokerLane: @unchecked Sendable {
         messenger = ReplicaMessenger(core, controller)
         handover = Handover(core)
         core.logs.fileWorker.submit = { [unowned self] directory, work, then in
-            awaitDisk(.logFiles(of: directory.path), work) { _ in then() }
+            awaitWorker(.logFiles(of: directory.path), work) { _ in then() }
         }
         mover.moved = { [unowned self] in roles.reportDirectory(of: $0) }
         mover.isLeavingLane = { [unowned self] in outgoing[$0]?.isCommitted == true }
@@ -107,9 +107,9 @@ final class BrokerLane: @unchecked Sendable {
         }
     }
 
-    /// Does work that waits for a disk on another thread, or here if none is available, and hands the result
-    /// to `then` on this lane.
-    func awaitDisk<Value: Sendable>(
+    /// Does slow work on another thread, or here if none is available, and hands the result to `then` on this
+    /// lane.
+    func awaitWorker<Value: Sendable>(
         _ resource: BlockingResource, _ work: @escaping @Sendable () -> Value,
         _ then: @escaping (Value) -> Void
     ) {

@@ -99,7 +99,7 @@ final class ReplicaRoles {
             image.replicas.contains(core.nodeID) || core.replicas.role(of: partition) != .absent,
             !core.isOffline(partition)
         else { return }
-        let settings = known ?? ReplicaSettings(core.topicSettings(topic))
+        let settings = known ?? ReplicaSettings(core.topicSettings(topic), of: topic.name)
         known = settings
         flusher.note(settings.log.flushMilliseconds)
         // Replicas that are being added do not count yet.

@@ -11,8 +11,23 @@ struct ServiceHooks {
     var queues: (any QueueHook)?
     var history: (any HistoryHook)?
     var tracer: (any RequestTracer)?
+    /// Nil until a topic needs it.
+    var records: (any RecordGate)?
+    /// Asks the active controller about sessions, leases and keys. The completion is called on this lane.
+    var coordinate: (CoordinateRequest, @escaping (CoordinateResponse) -> Void) -> Void = {
+        $1(CoordinateResponse(errorCode: .unsupportedVersion))
+    }
     /// On the first lane. Any thread may call it.
     var droppedAuditLineCount: (() -> Int)?
+}
+
+/// Decides which batches of producers the partitions of a lane append.
+protocol RecordGate: AnyObject {
+    /// Whether the records may be appended at once. Otherwise they go to `examine`.
+    func admits(_ records: BufferSlice, to partition: TopicPartition) -> Bool
+    /// - Parameter done: called on this lane, in the order of the partition's batches; with nil to append.
+    func examine(
+        _ records: BufferSlice, for partition: TopicPartition, done: @escaping (ProduceAnswer?) -> Void)
 }
 
 /// The records of tiered topics in the bucket.

@@ -68,19 +68,22 @@ enum InternalTopics {
     }
 
     /// By default three, or one for each broker if there are fewer.
-    private static func initialFactor(_ set: Int16, _ core: LaneCore) -> Int16 {
+    static func initialFactor(_ set: Int16, _ core: LaneCore) -> Int16 {
         if !BrokerConfiguration.copiesPartitions || !core.metadata.copiesPartitions { return 1 }
         if set > 0 { return set }
         return Int16(clamping: min(GrowReplicas.usualFactor, max(1, core.metadata.brokers.unfenced.count)))
     }
 
     /// The command that adds replicas as brokers join, with the factors that internal topics grow to.
-    static func growReplicas(_ settings: SettingValues, joined: Int32?) -> GrowReplicas {
+    static func growReplicas(_ settings: SettingValues, _ image: MetadataImage, joined: Int32?)
+        -> GrowReplicas
+    {
         var command = GrowReplicas(joined: joined)
         for definition in definitions {
             let factor = Int(settings[definition.replicationFactor])
             command.internalFactors[definition.topic.name] = factor > 0 ? factor : GrowReplicas.usualFactor
         }
+        if image.ownsSchemaTopic { command.internalFactors[SchemaTopic.name] = GrowReplicas.usualFactor }
         return command
     }
 }

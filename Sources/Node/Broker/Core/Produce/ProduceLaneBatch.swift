@@ -111,7 +111,9 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         produce.appendTime = owner.core.lane.now
         // Count the loop itself: an append can acknowledge earlier parts, which must not report early.
         produce.waitingCount += 1
-        for index in parts.indices where !parts[index].isAnswered { append(index) }
+        for index in parts.indices where !parts[index].isAnswered {
+            if let gate = owner.hooks.records { admit(index, through: gate) } else { append(index) }
+        }
         verifier.ask()
         finishOne()
     }
@@ -119,6 +121,18 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     private func finishOne() {
         produce.waitingCount -= 1
         if produce.waitingCount == 0 { report() }
+    }
+
+    private func admit(_ index: Int, through gate: any RecordGate) {
+        guard let records = parts[index].records, !gate.admits(records, to: parts[index].partition) else {
+            return append(index)
+        }
+        let resume = postpone(index)
+        gate.examine(records, for: parts[index].partition) { [self] refusal in
+            guard let refusal else { return resume() }
+            parts[index].setAnswer(refusal)
+            finishOne()
+        }
     }
 
     private func append(_ index: Int) {

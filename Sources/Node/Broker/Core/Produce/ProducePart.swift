@@ -20,7 +20,7 @@ struct ProducePart: Sendable {
     let partition: TopicPartition
     let topicID: TopicID
     /// Nil where the request had null, and once they were taken.
-    private var records: BufferSlice?
+    private(set) var records: BufferSlice?
     private(set) var answer = ProduceAnswer()
     /// Whether there is an answer; it may still be lost while the part waits.
     private(set) var isAnswered = false

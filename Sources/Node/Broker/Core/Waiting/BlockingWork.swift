@@ -29,5 +29,11 @@ enum BlockingResource: Hashable, Sendable {
     case metadataSnapshots
     /// The processor, for the balancer's plans.
     case planning
+    /// The processor, for replays of `_schemas` and for look-ups, which must not queue behind the next.
+    case schemaState
+    /// The processor, for parsing and comparing the schemas of calls.
+    case schemaChecks
+    /// The processor, for validating the records of a lane's partitions.
+    case recordChecks(lane: Int)
     case certificates
 }

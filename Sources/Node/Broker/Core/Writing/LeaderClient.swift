@@ -6,6 +6,13 @@ internal import Replication
 internal import SystemIO
 internal import Transport
 
+/// The state of a log that an append must directly follow.
+struct ExpectedLogEnd: Equatable, Sendable {
+    let topicID: TopicID
+    let leaderEpoch: LeaderEpoch
+    let offset: Offset
+}
+
 /// Sends a batch once to the leader of a partition, on this broker or another, with `acks=all`.
 struct LeaderClient {
     /// The leader's error code, and without an error the offset of the first record.
@@ -22,9 +29,17 @@ struct LeaderClient {
         if let peer = broker.core.peer(leading: partition) {
             return send(batch, to: partition, at: peer, done)
         }
+        append(batch, to: partition, at: nil, done: done)
+    }
+
+    /// Appends only if this broker leads the partition, and if its log ends as expected.
+    /// - Parameter done: gets a negative offset if nothing was appended.
+    func append(
+        _ batch: [UInt8], to partition: TopicPartition, at end: ExpectedLogEnd?, done: @escaping Reply
+    ) {
         broker.ask(
-            partition, lost: (ErrorCode.notLeaderOrFollower, Offset.zero),
-            work: { owner, reply in LeaderAppend { reply(($0, $1)) }.run(batch, partition, on: owner) },
+            partition, lost: (ErrorCode.notLeaderOrFollower, Offset(-1)),
+            work: { owner, reply in LeaderAppend { reply(($0, $1)) }.run(batch, partition, end, on: owner) },
             done: { done($0.0, $0.1) })
     }
 
@@ -51,18 +66,21 @@ struct LeaderClient {
 /// Appends a batch to a partition that this broker is expected to lead. On the lane that owns the partition.
 private final class LeaderAppend: ProduceWaiter {
     private let reply: LeaderClient.Reply
-    private var baseOffset = Offset.zero
+    private var baseOffset = Offset(-1)
     private var timeout: (lane: Lane, timer: TimerID)?
     /// A wait that has moved to another lane with its partition cannot be cancelled, and ends a second time.
     private var isFinished = false
 
     init(_ reply: @escaping LeaderClient.Reply) { self.reply = reply }
 
-    func run(_ batch: [UInt8], _ partition: TopicPartition, on owner: BrokerLane) {
+    func run(_ batch: [UInt8], _ partition: TopicPartition, _ end: ExpectedLogEnd?, on owner: BrokerLane) {
         // The broker stops, and the retry goes to the partition's next leader.
         if owner.handover.isHeld(partition) { return finish(.notLeaderOrFollower) }
         do throws(ReplicaError) {
             let leader = try owner.core.leader(of: partition)
+            let found = ExpectedLogEnd(
+                topicID: leader.topicID, leaderEpoch: leader.leaderEpoch, offset: leader.log.logEndOffset)
+            if let end, end != found { return finish(.offsetNotAvailable) }
             let appended = try leader.append(
                 BufferSlice(IOBuffer(copying: batch)), acks: .all, waiter: self, part: 0)
             baseOffset = appended.result.firstOffset

@@ -7,7 +7,12 @@ final class LeaseService: LaneService {
     /// Bounded by the requests in flight.
     private var waits: [ObjectIdentifier: CoordinationWait] = [:]
 
-    init(_ broker: BrokerLane) {}
+    init(_ broker: BrokerLane) {
+        broker.hooks.coordinate = { [unowned broker] request, done in
+            nonisolated(unsafe) let done = done
+            CoordinationClient(broker: broker).submit(request) { done($0) }
+        }
+    }
 
     func add(_ wait: CoordinationWait) { waits[ObjectIdentifier(wait)] = wait }
 

@@ -202,7 +202,7 @@ final class SourceCluster {
         (plain.connectMilliseconds, plain.requestMilliseconds) = (
             timeoutMilliseconds / 2, timeoutMilliseconds
         )
-        broker.awaitDisk(.certificates, { [plain, mirror] in SourceCredentials.secured(plain, mirror) }) {
+        broker.awaitWorker(.certificates, { [plain, mirror] in SourceCredentials.secured(plain, mirror) }) {
             [self] result in
             if isClosed { return }
             configuration = try? result.get()

@@ -42,6 +42,7 @@ extension DescribeUserScramCredentialsResponse: ExplainedResponse {}
 extension ListPartitionReassignmentsResponse: ExplainedResponse {}
 extension ManageMirrorResponse: ExplainedResponse {}
 extension RemoveRaftVoterResponse: ExplainedResponse {}
+extension SchemaRegistryResponse: ExplainedResponse {}
 extension ScrubResponse: ExplainedResponse {}
 extension ShareGroupHeartbeatResponse: ExplainedResponse {}
 extension UnregisterBrokerResponse: ExplainedResponse {}

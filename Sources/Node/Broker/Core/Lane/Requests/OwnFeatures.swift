@@ -7,6 +7,7 @@ enum OwnFeatures {
     static func name(of api: APIKey) -> String? {
         switch api {
         case .balance: "the balancer"
+        case .schemaRegistry: "the schema registry"
         case .commitRemoteLog: "tiered storage"
         case .manageMirror, .updateMirror: "mirrors"
         case .shareGroupHeartbeat, .shareFetch, .shareAcknowledge, .alterShareGroupOffsets: "share groups"

@@ -1,0 +1,51 @@
+internal import KafkaProtocol
+internal import Schemas
+internal import TextFormats
+
+/// Confluent's REST interface. Its routes and parameters belong to the module Schemas, so this one endpoint
+/// passes all of them to the node, and is not part of the OpenAPI document.
+enum RegistryEndpoint {
+    private static let contentType = "application/vnd.schemaregistry.v1+json"
+
+    /// Nil for a path that is not the registry's.
+    static func find(_ method: String, _ parts: [String]) -> Endpoint? {
+        guard let root = parts.first, RegistryRoute.isRoot(root) else { return nil }
+        let begin: @Sendable (Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> = {
+            call throws(RequestRefusal) in try pass(call, parts)
+        }
+        var endpoint = Endpoint(
+            method, "/" + root, "schemaRegistry", "", waiting: begin, answer: .text(type: contentType))
+        endpoint.takesAnyParameter = true
+        return endpoint
+    }
+
+    private static func pass(_ call: Call, _ parts: [String]) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
+        var request = SchemaRegistryRequest(method: call.request.method, path: parts, body: call.body)
+        for (name, encoded) in call.request.query {
+            guard let value = PercentText.decode(encoded) else { throw EndpointTable.undecodable(encoded) }
+            request.parameters.append(.init(name: name, value: value))
+        }
+        let type =
+            call.request.acceptedTypes?.hasPrefix("application/json") == true
+            ? "application/json" : contentType
+        return try call.begin(request, version: 0).map { response, _ throws(RequestRefusal) in
+            try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "the cluster")
+            var answer = HTTPAnswer(status: Int(response.status), contentType: type, body: response.body)
+            // A schema's text is a user's, and must not be taken for a page or a script.
+            answer.headers = [("X-Content-Type-Options", "nosniff")]
+            return answer
+        }
+    }
+}
+
+extension RequestRefusal {
+    /// The answer in the form that the clients of a path expect.
+    func answer(at path: String) -> HTTPAnswer {
+        var answer = answer
+        guard let root = path.split(separator: "/").first, RegistryRoute.isRoot(String(root)) else {
+            return answer
+        }
+        answer.body = RegistryResponse.failure(status: status, code: status, "\(message) \(hint)").body
+        return answer
+    }
+}

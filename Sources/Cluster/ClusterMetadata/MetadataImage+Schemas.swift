@@ -1,0 +1,8 @@
+internal import RecordFormat
+
+extension MetadataImage {
+    /// Whether `_schemas` exists, and only dmq's schema registry may write it.
+    public var ownsSchemaTopic: Bool {
+        SchemaTopic.isOwned(SchemaTopic.name, settings: configurations[.topic(SchemaTopic.name)])
+    }
+}

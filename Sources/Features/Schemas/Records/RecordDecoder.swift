@@ -1,0 +1,54 @@
+public import SchemaFormat
+internal import TextFormats
+
+/// Turns keys and values into JSON by their schema IDs. Its user fetches the schemas:
+///
+///     if !decoder.knows(framed.id) { decoder.learn(framed.id, fetch(framed.id)) }
+///     let json = try decoder.json(of: framed)
+public struct RecordDecoder: Sendable {
+    private var schemas = BoundedCache<SchemaID, Result<any ParsedSchema, SchemaError>>()
+
+    public init() {}
+
+    public func knows(_ id: SchemaID) -> Bool { schemas[id] != nil }
+
+    /// Remembers a schema, or why it is not available.
+    public mutating func learn(_ id: SchemaID, _ fetched: Result<FetchedSchema, SchemaError>) {
+        do throws(SchemaError) {
+            let schema = try fetched.get()
+            let parsed = try schema.source.type.parse(schema.source.text, references: schema.references)
+            schemas.add(
+                .success(parsed), for: id,
+                byteCount: schema.source.text.utf8.count + schema.references.byteCount)
+        } catch {
+            schemas.add(.failure(error), for: id, byteCount: 0)
+        }
+    }
+
+    public func json(of framed: FramedPayload) throws(SchemaError) -> String {
+        guard let schema = try schemas[framed.id]?.get() else {
+            throw .invalidData("schema \(framed.id) is unknown")
+        }
+        return try schema.json(of: framed.payload)
+    }
+}
+
+extension ParsedSchema {
+    public func json(of payload: [UInt8]) throws(SchemaError) -> String {
+        var json = JSONText()
+        try decode(payload.span.bytes, into: &json)
+        return json.text
+    }
+
+    /// Encodes the text of a JSON value.
+    public func payload(of json: [UInt8], message: String?) throws(SchemaError) -> [UInt8] {
+        let value: OrderedJSON
+        do throws(JSONError) {
+            // A union or a repeated field adds a level to each level of a record.
+            value = try OrderedJSON.parse(json, maximumDepth: 2 * SchemaLimits.depth)
+        } catch {
+            throw .invalidData("the value is not JSON: \(error)")
+        }
+        return try encode(value, message: message)
+    }
+}

@@ -1,0 +1,63 @@
+internal import Base
+internal import SchemaFormat
+
+/// The schemas that were parsed lately. All copies of a state share them.
+final class ParsedSchemas: Sendable {
+    fileprivate let cache = Locked(BoundedCache<StoredSchema, Result<any ParsedSchema, SchemaError>>())
+}
+
+extension RegistryState {
+    func parsed(_ schema: StoredSchema) throws(SchemaError) -> any ParsedSchema {
+        if let known = parsedSchemas.cache.withLock({ $0[schema] }) { return try known.get() }
+        let references = try resolve(schema.source.references)
+        let parsed = Result { () throws(SchemaError) -> any ParsedSchema in
+            try schema.source.type.parse(schema.source.text, references: references)
+        }
+        let byteCount = schema.source.text.utf8.count + references.byteCount
+        parsedSchemas.cache.withLock { $0.add(parsed, for: schema, byteCount: byteCount) }
+        return try parsed.get()
+    }
+
+    /// Whether a schema prints as `text`, whose hash is given. Another registry may have stored it in
+    /// another layout.
+    func prints(_ schema: StoredSchema, _ form: SchemaForm, as text: String, _ hash: SchemaGUID) -> Bool {
+        if schema.source.text == text { return true }
+        if let known = schema.formHashes.withLock({ $0[form] }), known != hash { return false }
+        let printed = try? parsed(schema).text(form)
+        let own = printed.map { SchemaGUID(hashing: Array($0.utf8)) }
+        schema.formHashes.withLock { $0[form] = .some(own) }
+        return printed == text
+    }
+
+    /// The direct and indirect references, each after those that it uses. Of two with one name the first counts.
+    func resolve(_ references: [SchemaReference]) throws(SchemaError) -> [ReferencedSchema] {
+        var resolved: [ReferencedSchema] = []
+        var names = NameSet()
+        var byteCount = 0
+        func visit(_ reference: SchemaReference) throws(SchemaError) {
+            guard names.insert(reference.name).inserted else { return }
+            guard let source = self[VersionKey(reference.subject, reference.version)]?.schema.source else {
+                throw reference.absence
+            }
+            byteCount += source.text.utf8.count
+            guard names.count <= SchemaLimits.referenceCount, byteCount <= SchemaLimits.referencedByteCount
+            else {
+                throw .beyondLimit(
+                    "its references exceed the limit of \(SchemaLimits.referenceCount) schemas or "
+                        + "\(SchemaLimits.referencedByteCount) bytes")
+            }
+            for next in source.references { try visit(next) }
+            resolved.append(ReferencedSchema(name: reference.name, text: source.text))
+        }
+        for reference in references { try visit(reference) }
+        return resolved
+    }
+}
+
+extension SchemaReference {
+    var absence: SchemaError {
+        .invalidSchema(
+            "the reference \(quotedText(name)) needs version \(version) of the subject "
+                + "\(quotedText(subject)), which is not registered")
+    }
+}

@@ -1,0 +1,177 @@
+internal import Base
+internal import KafkaProtocol
+internal import RecordFormat
+internal import Schemas
+internal import SystemIO
+
+/// Checks producers' batches against the schema registry, before the partitions of one lane append them.
+///
+/// The lane itself only compares IDs with those that were approved lately. Any other batch waits for a worker,
+/// and later batches of its partition wait behind it. Before an ID is refused, the node catches up with
+/// `_schemas`, so a schema that was confirmed at any node is accepted at once.
+final class ValidationGate: RecordGate {
+    private final class Topic {
+        let rule: TopicRule
+        var approved = ApprovedIDs()
+        var approvalEnd: UInt64 = 0
+
+        init(_ rule: TopicRule) { self.rule = rule }
+    }
+
+    private struct HeldBatch {
+        let records: BufferSlice
+        let done: (ProduceAnswer?) -> Void
+    }
+
+    /// The batches that a partition had when the check began.
+    private struct Check: Sendable {
+        let partition: TopicPartition
+        let batches: [BufferSlice]
+        let rule: ValidationRule
+        let onlyCounts: Bool
+        var hasCaughtUp = false
+    }
+
+    private unowned let broker: BrokerLane
+    private let shared: SharedRegistry
+    private let decompressor = Decompressor()
+    private var topics: NameDictionary<Topic> = [:]
+    /// Bounded by the produce requests in flight. Each of these partitions has one check under way.
+    private var held: [TopicPartition: [HeldBatch]] = [:]
+    /// The checks for the worker's next job.
+    private var queued: [Check] = []
+    private var isWorking = false
+    private var nextRefresh: UInt64 = 0
+
+    /// A deletion in the registry takes effect after at most twice this time, while records arrive.
+    private static let approvalMilliseconds: Int64 = 5_000
+
+    init(_ broker: BrokerLane, _ shared: SharedRegistry) {
+        self.broker = broker
+        self.shared = shared
+    }
+
+    private var lane: Lane { broker.core.lane }
+
+    func setRule(_ rule: TopicRule?, of topic: String) {
+        if topics[topic]?.rule == rule { return }
+        topics[topic] = rule.map(Topic.init)
+        // The counter exists before the first violation, so that a rate shows that one.
+        shared.metrics.withLock {
+            $0.violations[topic] = rule == nil || rule == .reserved ? nil : $0.violations[topic] ?? 0
+        }
+    }
+
+    func holds(_ partition: TopicPartition) -> Bool { held[partition] != nil }
+
+    func close() { (held, queued) = ([:], []) }
+
+    // MARK: RecordGate
+
+    func admits(_ records: BufferSlice, to partition: TopicPartition) -> Bool {
+        if !held.isEmpty, holds(partition) { return false }
+        guard let topic = topics[partition.topic] else { return true }
+        guard case .validated(let rule, _) = topic.rule, lane.now < topic.approvalEnd else { return false }
+        return topic.approved.cover(records.bytes, rule, decompressor)
+    }
+
+    func examine(
+        _ records: BufferSlice, for partition: TopicPartition, done: @escaping (ProduceAnswer?) -> Void
+    ) {
+        held[partition, default: []].append(HeldBatch(records: records, done: done))
+        if held[partition]?.count == 1 { beginCheck(of: partition) }
+    }
+
+    // MARK: Checks
+
+    private func beginCheck(of partition: TopicPartition) {
+        let batches = (held[partition] ?? []).map(\.records)
+        switch topics[partition.topic]?.rule {
+        case nil: release(partition, batches.map { _ in nil })
+        case .reserved:
+            let reason =
+                "dmq's schema registry writes this topic; see its setting \(SchemaTopic.writerSetting)"
+            release(partition, batches.map { _ in ProduceAnswer(.policyViolation, reason) })
+        case .validated(let rule, let onlyCounts):
+            submit(Check(partition: partition, batches: batches, rule: rule, onlyCounts: onlyCounts))
+            guard lane.now >= nextRefresh else { return }
+            nextRefresh = lane.moment(afterMilliseconds: Self.approvalMilliseconds)
+            catchUp { _ in }
+        }
+    }
+
+    private func catchUp(_ done: @escaping RegistryFollower.Completion) {
+        SchemaService.askHost(
+            from: broker, stopped: "the node is stopping", { $0.follower.catchUp($1) }, done: done)
+    }
+
+    private func submit(_ check: Check) {
+        queued.append(check)
+        beginJob()
+    }
+
+    private func beginJob() {
+        guard !isWorking, !queued.isEmpty else { return }
+        isWorking = true
+        let checks = exchange(&queued, with: [])
+        broker.awaitWorker(.recordChecks(lane: broker.index)) { [shared] () -> [[BatchValidation]] in
+            let (state, decompressor) = (shared.state, Decompressor())
+            return checks.map { check in
+                check.batches.map { BatchValidation($0.bytes, check.rule, state, decompressor) }
+            }
+        } _: { [self] results in
+            for (check, validations) in zip(checks, results) { conclude(check, validations) }
+            isWorking = false
+            beginJob()
+        }
+    }
+
+    private func conclude(_ check: Check, _ validations: [BatchValidation]) {
+        guard !check.hasCaughtUp, validations.contains(where: \.dependsOnState) else {
+            return answer(check, validations)
+        }
+        catchUp { [self] problem in
+            guard let problem else {
+                var again = check
+                again.hasCaughtUp = true
+                return submit(again)
+            }
+            // Producers retry this error, as when the coordinator of a transaction is missing.
+            let refusal = ProduceAnswer(
+                .notEnoughReplicas, "the schema registry is not available: \(problem)")
+            release(check.partition, check.batches.map { _ in check.onlyCounts ? nil : refusal })
+        }
+    }
+
+    private func answer(_ check: Check, _ validations: [BatchValidation]) {
+        let name = check.partition.topic
+        if let topic = topics[name], topic.rule == .validated(check.rule, onlyCounts: check.onlyCounts) {
+            if lane.now >= topic.approvalEnd {
+                topic.approved = ApprovedIDs()
+                topic.approvalEnd = lane.moment(afterMilliseconds: Self.approvalMilliseconds)
+            }
+            for validation in validations { topic.approved.formUnion(validation.approved) }
+        }
+        let answers = validations.map { (validation: BatchValidation) -> ProduceAnswer? in
+            guard let reason = validation.reason else { return nil }
+            shared.metrics.withLock { $0.violations[name]? += validation.violationCount }
+            guard check.onlyCounts else {
+                return ProduceAnswer(.invalidRecord, reason, recordIndexes: validation.recordIndexes)
+            }
+            broker.refusals.write(
+                .info, "record accepted against its schema", now: lane.now,
+                [LogField("partition", check.partition), LogField("reason", reason)])
+            return nil
+        }
+        release(check.partition, answers)
+    }
+
+    /// Answers the first batches of a partition. It stays held meanwhile, because a response can bring the
+    /// connection's next request.
+    private func release(_ partition: TopicPartition, _ answers: [ProduceAnswer?]) {
+        guard let batches = held[partition] else { return }
+        for (batch, answer) in zip(batches, answers) { batch.done(answer) }
+        held[partition]?.removeFirst(answers.count)
+        if held[partition]?.isEmpty == false { beginCheck(of: partition) } else { held[partition] = nil }
+    }
+}
