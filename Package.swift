@@ -215,7 +215,7 @@ let layers: [[Target]] = [
             dependencies: [
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol",
                 "Transport",
-                "NodeLinks",
+                "NodeLinks", "SchemaFormat", "AvroFormat",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common)),
 
     // What operators use: commands, backups, the REST interface and the web console. None imports Broker.
@@ -380,7 +380,7 @@ let package = Package(
             "DMQClientTests",
             [
                 "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
-                "DMQClient", "EmbeddedBroker",
+                "DMQClient", "EmbeddedBroker", "TextFormats", "SchemaFormat", "AvroFormat",
             ]),
         tests(
             "AdminHTTPTests",

@@ -26,6 +26,7 @@ let package = Package(
         .executableTarget(name: "queue-worker", dependencies: [client]),
         .executableTarget(name: "transactional-copy", dependencies: [client]),
         .executableTarget(name: "typed-events", dependencies: [client]),
+        .executableTarget(name: "avro-events", dependencies: [client]),
         .testTarget(
             name: "EventTests", dependencies: [client, .product(name: "EmbeddedBroker", package: "dmq")]),
     ],

@@ -25,6 +25,56 @@ struct ObservationTests {
         }
     }
 
+    private final class GroupRecorder: ClientObserver {
+        let sizes = Watched<[Int]>([])
+        let events = Watched<[String]>([])
+
+        func recordsCompressed(
+            for partition: TopicPartition, codec: CompressionCodec, uncompressedByteCount: Int, byteCount: Int
+        ) {
+            sizes.update { $0 += [uncompressedByteCount, byteCount] }
+        }
+
+        func assignmentChanged(inGroup group: String, _ change: Rebalance) {
+            events.update { $0.append("\(group) \("\(change)".prefix { $0 != "(" })") }
+        }
+
+        func rebalanceEnded(inGroup group: String, nanoseconds: UInt64, error: ClientError?) {
+            events.update { $0.append(error == nil && nanoseconds > 0 ? "ended" : "failed") }
+        }
+    }
+
+    @Test("an observer learns the sizes of compressed batches, and the course of rebalances")
+    func compressionAndRebalances() async throws {
+        try await BrokerUnderTest.embedded { plain, _ in
+            let recorder = GroupRecorder()
+            var configuration = plain.configuration
+            configuration.observer = recorder
+            let client = try Client(configuration)
+            for codec in [CompressionCodec.none, .gzip] {
+                var producing = ProducerConfiguration()
+                producing.codec = codec
+                try await Producer(client, producing).send(
+                    String(repeating: "a", count: 1000), to: .text("t"))
+            }
+            let sizes = recorder.sizes.value
+            try #require(sizes.count == 2)
+            #expect(sizes[0] == 1070 && (62..<150).contains(sizes[1]))
+
+            var group = GroupConsumerTests.Kind.range.configuration("g", "t")
+            try await client.withGroupConsumer(group) { consumer in
+                _ = try await consumer.records.first { _ in true }
+            }
+            // The broker refuses a session as long as this.
+            group.sessionMilliseconds = 100_000_000
+            await #expect(throws: ClientError.self) {
+                try await client.withGroupConsumer(group) { _ = try await $0.records.first { _ in true } }
+            }
+            await client.close()
+            #expect(recorder.events.value == ["g assigned", "ended", "failed"])
+        }
+    }
+
     @TaskLocal private static var trace = ""
 
     @Test("a typed value arrives with the trace of its task, and the hooks see its way")

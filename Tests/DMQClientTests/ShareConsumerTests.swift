@@ -36,6 +36,15 @@ struct ShareConsumerTests {
         try await Admin(client).shareGroupOffsets(of: "workers")[partition]?.get()
     }
 
+    @Test func `records of a queue are read with serdes`() async throws {
+        try await withQueue(count: 0) { client, _ in
+            let jobs = KeyedTopic<String, Int>("jobs", keys: .text, values: .json)
+            try await Producer(client).send(7, key: "k", to: jobs)
+            let job = try await client.withShareConsumer(workers) { try await next($0) }
+            #expect(try await (jobs.key(of: job), jobs.value(of: job)) == ("k", 7))
+        }
+    }
+
     @Test func `only released records and those of a closed member come again`() async throws {
         try await withQueue(count: 4) { client, _ in
             try await client.withShareConsumer(workers) { consumer in

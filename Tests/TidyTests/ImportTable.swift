@@ -167,7 +167,7 @@ let moduleRules: [ModuleRule] = [
         "DMQClient", level: 4,
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol",
-            "Transport", "NodeLinks",
+            "Transport", "NodeLinks", "SchemaFormat", "AvroFormat",
         ],
         system: ["FoundationEssentials", "Synchronization"]),
     ModuleRule(
@@ -310,7 +310,7 @@ let moduleRules: [ModuleRule] = [
         "DMQClientTests", level: testLevel,
         [
             "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
-            "DMQClient", "EmbeddedBroker",
+            "DMQClient", "EmbeddedBroker", "TextFormats", "SchemaFormat", "AvroFormat",
         ],
         system: testing),
     ModuleRule(

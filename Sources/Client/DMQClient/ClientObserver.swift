@@ -25,6 +25,15 @@ public protocol ClientObserver: Sendable {
     /// - Parameter highWatermark: the end of the records that consumers can read, for the lag.
     func recordsFetched(
         from partition: TopicPartition, byteCount: Int, nextOffset: Offset, highWatermark: Offset)
+    /// A batch was compressed, which happens once however often it is sent. The compression ratio is
+    /// `byteCount / uncompressedByteCount`. Both sizes include the batch's header.
+    func recordsCompressed(
+        for partition: TopicPartition, codec: CompressionCodec, uncompressedByteCount: Int, byteCount: Int)
+    /// A `GroupConsumer` has got, given up or lost partitions.
+    func assignmentChanged(inGroup group: String, _ change: Rebalance)
+    /// A `GroupConsumer` has taken part in a rebalance, whether or not its partitions have changed.
+    /// - Parameter nanoseconds: how long its reader has waited.
+    func rebalanceEnded(inGroup group: String, nanoseconds: UInt64, error: ClientError?)
 }
 
 extension ClientObserver {
@@ -35,4 +44,9 @@ extension ClientObserver {
     public func recordsFetched(
         from partition: TopicPartition, byteCount: Int, nextOffset: Offset, highWatermark: Offset
     ) {}
+    public func recordsCompressed(
+        for partition: TopicPartition, codec: CompressionCodec, uncompressedByteCount: Int, byteCount: Int
+    ) {}
+    public func assignmentChanged(inGroup group: String, _ change: Rebalance) {}
+    public func rebalanceEnded(inGroup group: String, nanoseconds: UInt64, error: ClientError?) {}
 }

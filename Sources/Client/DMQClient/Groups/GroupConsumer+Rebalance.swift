@@ -12,6 +12,21 @@ extension GroupConsumer {
     private static let attempts = 10
 
     func rebalance(_ change: MembershipChange) async throws(ClientError) {
+        let start = now
+        func observeEnd(_ error: ClientError?) {
+            let nanoseconds = now - start
+            observe { $0.rebalanceEnded(inGroup: $1, nanoseconds: nanoseconds, error: error) }
+        }
+        do {
+            try await exchangePartitions(change)
+            observeEnd(nil)
+        } catch {
+            observeEnd(error)
+            throw error
+        }
+    }
+
+    private func exchangePartitions(_ change: MembershipChange) async throws(ClientError) {
         if let loss = change.loss {
             try await lose(loss)
         } else if member.releasesFirst {
@@ -58,7 +73,7 @@ extension GroupConsumer {
         let lost = assignment
         state.withLock { $0.owned = [] }
         try await consumer.remove(lost)
-        if !lost.isEmpty { await configuration.rebalanced?(self, .lost(lost, loss)) }
+        if !lost.isEmpty { await announce(.lost(lost, loss)) }
         if loss == .replaced {
             throw .memberReplaced(group: configuration.groupID, instanceID: configuration.instanceID ?? "")
         }
@@ -67,7 +82,7 @@ extension GroupConsumer {
     private func release(_ partitions: Set<TopicPartition>) async throws(ClientError) {
         if partitions.isEmpty { return }
         try await commitAutomatically()
-        await configuration.rebalanced?(self, .revoked(partitions))
+        await announce(.revoked(partitions))
         state.withLock { $0.owned.subtract(partitions) }
         try await consumer.remove(partitions)
     }
@@ -79,7 +94,18 @@ extension GroupConsumer {
             state.lastCommit = now
         }
         consumer.add(partitions, at: committed, or: configuration.start)
-        if !partitions.isEmpty { await configuration.rebalanced?(self, .assigned(partitions)) }
+        if !partitions.isEmpty { await announce(.assigned(partitions)) }
+    }
+
+    private func announce(_ change: Rebalance) async {
+        observe { $0.assignmentChanged(inGroup: $1, change) }
+        await configuration.rebalanced?(self, change)
+    }
+
+    /// Observers rely on being called on the client's thread only.
+    private func observe(_ report: @escaping @Sendable (any ClientObserver, _ group: String) -> Void) {
+        guard let observer = client.configuration.observer else { return }
+        _ = client.core.lane.submit { [group = configuration.groupID] in report(observer, group) }
     }
 
     // MARK: Topics

@@ -245,6 +245,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             return false
         }
         let count = encodeWriter.byteCount
+        batch.reportCompression(byteCount: count, to: core.configuration.observer)
         let buffer = accumulator.memory.acquire(byteCount: count) ?? IOBuffer(byteCount: count)
         buffer.copy(encodeWriter.bytes.span.bytes, to: 0)
         batch.bytes = BufferSlice(buffer, 0..<count)

@@ -112,6 +112,14 @@ final class ProducerBatch {
 
     var byteCount: Int { bytes?.byteCount ?? bufferedByteCount }
 
+    /// - Parameter byteCount: the size of the encoded batch. `builder` must still have its records.
+    func reportCompression(byteCount: Int, to observer: (any ClientObserver)?) {
+        if builder.codec == .none { return }
+        observer?.recordsCompressed(
+            for: queue.partition, codec: builder.codec, uncompressedByteCount: builder.byteCount,
+            byteCount: byteCount)
+    }
+
     /// Calls the completions of its records.
     func complete(_ result: Result<(baseOffset: Offset?, appendTime: Timestamp?), ClientError>) {
         for completion in completions {

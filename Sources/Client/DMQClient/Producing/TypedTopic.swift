@@ -12,7 +12,7 @@ internal import RecordFormat
 public struct TypedTopic<Value: Sendable>: Sendable {
     public let name: String
     private let encode: @Sendable (Value) throws -> [UInt8]
-    private let decode: @Sendable ([UInt8]) throws -> Value
+    let decode: @Sendable ([UInt8]) throws -> Value
 
     /// - Parameters:
     ///   - encode: returns the bytes of a value.
