@@ -252,7 +252,8 @@ let layers: [[Target]] = [
             [
                 "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
                 "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names",
-                "ObjectStore", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+                "ObjectStore", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO",
+                "TextFormats",
             ]),
         library(
             "KafkaTools",

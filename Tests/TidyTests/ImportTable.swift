@@ -136,7 +136,7 @@ let moduleRules: [ModuleRule] = [
         [
             "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
             "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names", "ObjectStore",
-            "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+            "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO", "TextFormats",
         ]),
     ModuleRule(
         "AdminHTTP", level: 6,

@@ -1,6 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 internal import RaftController
+internal import RecordFormat
 internal import Settings
 internal import Transport
 

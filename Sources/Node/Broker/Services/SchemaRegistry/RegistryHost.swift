@@ -4,6 +4,7 @@ internal import KafkaProtocol
 internal import NodeLinks
 internal import RecordFormat
 internal import Schemas
+internal import Transport
 
 /// Serves the calls of the schema registry. On the first lane.
 ///

@@ -3,6 +3,7 @@ internal import KafkaProtocol
 internal import RecordFormat
 internal import Schemas
 internal import SystemIO
+internal import Transport
 
 /// Checks producers' batches against the schema registry, before the partitions of one lane append them.
 ///
