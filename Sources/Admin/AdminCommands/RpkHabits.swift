@@ -28,6 +28,7 @@ public enum RpkHabits {
         "acl delete": "acl remove", "container": "up", "redpanda start": "server", "redpanda admin": "broker",
         "profile current": "profile show", "profile edit": "profile set",
         "config current-context": "profile show", "config set-context": "profile set",
+        "registry": "schema",
     ]
 
     private static let login = "dmq profile create NAME --bootstrap HOST:PORT --user USER, or --config FILE"

@@ -39,6 +39,7 @@ extension Subcommand {
     ) -> [Subcommand] {
         [
             server, TopicCommand.command, ProduceCommand.command, ConsumeCommand.command,
+            SchemaCommand.command,
             ConfigCommand.command, ClusterCommand.command(format, recoverQuorum), BrokerCommand.command,
             GroupCommand.command, QueueCommand.command, QuotaCommand.command, UserCommand.command,
             TokenCommand.command, AclCommand.command, TLSCommand.command, TransactionsCommand.command,

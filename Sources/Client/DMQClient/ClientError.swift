@@ -209,6 +209,8 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
         case .corrupt(_, _, .decompressionFailed(_, .notBuilt)): ""
         case .corrupt: "check the broker's disk with dmq-dump-log --verify, or go on behind the batch"
         case .positionOutOfRange: "begin at the earliest or the latest offset"
+        // The broker has named its policy, and a guess at it would mislead.
+        case .refused(_, _, _, .policyViolation, let message?) where !message.isEmpty: ""
         case .refused(_, _, _, let code, _): ErrorRemedy.text(code)
         case .membershipLost: "go on reading: the member joins the group again"
         case .transactionAborted: "repeat it as a whole"

@@ -33,7 +33,9 @@ enum CompletionCommand {
         // A broker that does not respond only costs the names.
         let found = (try? await kind.names(profile: profile)) ?? []
         // The shell would print control characters, and could not use a name with escapes.
-        return found.filter { escapingControls($0) == $0 }.map { $0 + "\n" }.joined()
+        let printable = found.filter { escapingControls($0) == $0 }
+        // Any client can choose a name, and bash expands the words that it offers.
+        return printable.filter { !$0.utf8.contains(where: "$`<>".utf8.contains) }.map { $0 + "\n" }.joined()
     }
 
     private static let description = CommandDescription(

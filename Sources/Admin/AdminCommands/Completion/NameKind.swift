@@ -5,7 +5,7 @@ import SystemIO
 
 /// Names that the completion scripts offer as arguments and values.
 enum NameKind: String, CaseIterable {
-    case topics, groups, brokers, settings, quotas, operations, profiles
+    case topics, groups, brokers, settings, quotas, operations, profiles, subjects
     case topicSettings = "topic-settings"
     case brokerSettings = "broker-settings"
 
@@ -28,7 +28,8 @@ enum NameKind: String, CaseIterable {
         case .quotas: return Self.quotaNames
         case .operations: return AclArguments.operationNames
         case .profiles: return try ProfileStore.read().profiles.map(\.name)
-        case .topics, .groups, .brokers: return try await clusterNames(ClusterChoice(profile: profile))
+        case .topics, .groups, .brokers, .subjects:
+            return try await clusterNames(ClusterChoice(profile: profile))
         }
     }
 
@@ -45,6 +46,7 @@ enum NameKind: String, CaseIterable {
             switch self {
             case .groups: names = try await admin.listGroups().found.map(\.id)
             case .brokers: names = try await admin.describeCluster().brokers.map { "\($0.id)" }
+            case .subjects: names = try await RegistryCaller(client).subjects()
             default:
                 names = try await admin.describeTopics().compactMap { name, topic in
                     (try? topic.get().isInternal) == false ? name : nil
@@ -69,6 +71,7 @@ enum NameKind: String, CaseIterable {
         switch placeholder {
         case _ where placeholder.hasPrefix("TOPIC"): return (.topics, false)
         case "PROFILE": return (.profiles, false)
+        case "SUBJECT": return (.subjects, false)
         case "GROUP": return (.groups, false)
         case AclArguments.placeholder: return (.operations, false)
         case "ID" where option == "broker" || path.first == "broker": return (.brokers, false)

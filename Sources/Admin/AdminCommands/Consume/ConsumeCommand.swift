@@ -9,15 +9,17 @@ enum ConsumeCommand {
     static let command = Subcommand(description: description) { command in
         let options = try ConsumeOptions(command)
         return try await ClientOptions.withClient(command) { client in
+            let printer = RecordPrinter(options, client)
+            var isComplete = true
             if let group = options.shareGroup {
-                try await ShareConsumeRun(group: group, options: options, client: client).run()
-                return 0
+                try await ShareConsumeRun(group: group, options: options, client: client, printer: printer)
+                    .run()
+            } else if options.group == nil {
+                isComplete = try await ConsumeRun(options, client, printer).run()
+            } else {
+                isComplete = try await GroupConsumeRun(options, client, printer).run()
             }
-            let isComplete =
-                options.group == nil
-                ? try await ConsumeRun(options, client).run()
-                : try await GroupConsumeRun(options, client).run()
-            return isComplete ? 0 : 1
+            return isComplete && !printer.hasUndecoded ? 0 : 1
         }
     }
 
@@ -56,6 +58,7 @@ enum ConsumeCommand {
             CommandOption(
                 "committed", aliases: ["read-committed"], .flag,
                 summary: "skip records of open and aborted transactions"),
+            CommandOption("decode", .flag, summary: "print keys and values that have a schema ID as JSON"),
             CommandOption("no-checksums", .flag, summary: "do not verify the checksums of batches"),
         ],
         arguments: CommandArguments(
@@ -68,10 +71,13 @@ enum ConsumeCommand {
             CommandExample("dmq consume events --group readers", "as a member of a consumer group"),
             CommandExample("dmq consume jobs --share workers -n 1", "takes one record from a queue"),
             CommandExample("dmq consume events -e --json", "one JSON object per record"),
+            CommandExample("dmq consume orders --decode", "Avro, Protobuf and JSON Schema as JSON"),
         ],
         notes: [
             "With --exit, partitions that are not available are listed on the standard error after the "
                 + "records of the others, and the exit status is 1.",
+            "With --decode, what cannot be decoded is printed as it is and named on the standard error. The "
+                + "command goes on, and its exit status is 1.",
             "With --group, --from is for partitions without a committed offset.",
             "With --share, a new group begins at the end unless its share.auto.offset.reset says "
                 + "otherwise, and --exit waits until all records are finished or delayed.",
@@ -88,6 +94,7 @@ struct ConsumeOptions {
     let group: String?
     let shareGroup: String?
     let writesJSON: Bool
+    let decodes: Bool
     let formatter: RecordFormatter
     let configuration: ConsumerConfiguration
     let timeoutMilliseconds: Int64
@@ -109,6 +116,7 @@ struct ConsumeOptions {
         }
         shareGroup = try Self.shareGroup(command)
         writesJSON = command.flag("json")
+        decodes = command.flag("decode")
         formatter = try RecordFormatter(command.text("format"))
         timeoutMilliseconds = command.duration("timeout").wholeMilliseconds
         var configuration = ConsumerConfiguration()

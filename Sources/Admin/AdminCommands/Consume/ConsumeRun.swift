@@ -11,10 +11,10 @@ final class ConsumeRun {
     /// How long one wait for records lasts; between waits the run looks for changes of the cluster.
     static let waitMilliseconds: Int64 = 1_000
 
-    init(_ options: ConsumeOptions, _ client: Client) {
+    init(_ options: ConsumeOptions, _ client: Client, _ printer: RecordPrinter) {
         self.options = options
         self.client = client
-        printer = RecordPrinter(options)
+        self.printer = printer
     }
 
     /// - Returns: whether all partitions could be read.
@@ -51,7 +51,7 @@ final class ConsumeRun {
                     }
                     continue
                 }
-                range = try show(records, range)
+                range = try await show(records, range)
             } catch let error as ClientError {
                 // The other partitions can still be read.
                 guard let partition = error.partition else { throw error }
@@ -62,10 +62,10 @@ final class ConsumeRun {
         return range.unavailable.isEmpty
     }
 
-    private func show(_ records: FetchedRecords, _ range: ReadingRange) throws -> ReadingRange {
+    private func show(_ records: FetchedRecords, _ range: ReadingRange) async throws -> ReadingRange {
         var range = range
         guard let end = range.ends[records.partition] else { return range }
-        range.advance(records.partition, to: try printer.show(records, before: end))
+        range.advance(records.partition, to: try await printer.show(records, before: end))
         return range
     }
 
@@ -75,7 +75,7 @@ final class ConsumeRun {
         var reporter = OutageReporter()
         while true {
             if let records = try await consumer.fetch(milliseconds: Self.waitMilliseconds) {
-                _ = try printer.show(records, before: Offset(.max))
+                _ = try await printer.show(records, before: Offset(.max))
                 if printer.isDone { return }
             } else {
                 try await reporter.look(at: consumer)

@@ -19,10 +19,10 @@ final class GroupConsumeRun {
 
     private static let commitNanoseconds: UInt64 = 5_000_000_000
 
-    init(_ options: ConsumeOptions, _ client: Client) throws {
+    init(_ options: ConsumeOptions, _ client: Client, _ printer: RecordPrinter) throws {
         self.options = options
         self.client = client
-        printer = RecordPrinter(options)
+        self.printer = printer
         let consumer = try Consumer(client, options.configuration)
         self.consumer = consumer
         member = GroupMember(client, GroupConsumerConfiguration(groupID: options.group ?? "", topics: [])) {
@@ -94,7 +94,7 @@ final class GroupConsumeRun {
             if member.mustJoin() { return .rebalance }
             if let records = try await consumer.fetch(milliseconds: ConsumeRun.waitMilliseconds) {
                 let end = range.map { $0.ends[records.partition] ?? .zero } ?? Offset(.max)
-                let position = try printer.show(records, before: end)
+                let position = try await printer.show(records, before: end)
                 if end > .zero { positions[records.partition] = position }
                 range?.advance(records.partition, to: position)
             } else if range == nil {

@@ -17,6 +17,9 @@ struct RecordFormatter {
         + "%R length of the value as four bytes, %% a percent sign; \\n \\t \\r \\0 \\x41"
 
     let parts: [Part]
+    let hasKey: Bool
+    let hasValue: Bool
+    private let hasHeaders: Bool
 
     init(_ text: String) throws(CommandLineError) {
         var parts: [Part] = []
@@ -47,6 +50,9 @@ struct RecordFormatter {
         }
         if !literal.isEmpty { parts.append(.bytes(literal)) }
         self.parts = parts
+        hasKey = parts.contains(.key) || parts.contains(.keyByteCount)
+        hasValue = [Part.value, .valueByteCount, .valueByteCountBinary].contains { parts.contains($0) }
+        hasHeaders = parts.contains(.headers)
     }
 
     private static func part(_ letter: UInt8) -> Part? {
@@ -67,19 +73,25 @@ struct RecordFormatter {
         }
     }
 
-    /// Appends a formatted record.
-    func append(
-        _ record: borrowing RecordView, _ partition: TopicPartition, to output: inout [UInt8]
-    ) {
+    /// Appends a formatted record, and copies only what the format needs.
+    func append(_ view: borrowing RecordView, _ partition: TopicPartition, to output: inout [UInt8]) {
+        if hasHeaders { return append(Record(view), partition, to: &output) }
+        var record = Record(offset: view.offset, timestamp: view.timestamp)
+        if hasKey, let key = view.key { record.key = [UInt8](copying: key) }
+        if hasValue, let value = view.value { record.value = [UInt8](copying: value) }
+        append(record, partition, to: &output)
+    }
+
+    func append(_ record: Record, _ partition: TopicPartition, to output: inout [UInt8]) {
         for part in parts {
             switch part {
             case .bytes(let bytes): output += bytes
-            case .key: if let key = record.key { output.append(copying: key) }
-            case .value: if let value = record.value { output.append(copying: value) }
-            case .keyByteCount: output += Array(String(record.key?.byteCount ?? -1).utf8)
-            case .valueByteCount: output += Array(String(record.value?.byteCount ?? -1).utf8)
+            case .key: if let key = record.key { output += key }
+            case .value: if let value = record.value { output += value }
+            case .keyByteCount: output += Array(String(record.key?.count ?? -1).utf8)
+            case .valueByteCount: output += Array(String(record.value?.count ?? -1).utf8)
             case .valueByteCountBinary:
-                let count = UInt32(bitPattern: Int32(record.value?.byteCount ?? -1))
+                let count = UInt32(bitPattern: Int32(record.value?.count ?? -1))
                 for shift: UInt32 in [24, 16, 8, 0] {
                     output.append(UInt8(truncatingIfNeeded: count >> shift))
                 }
@@ -96,19 +108,12 @@ struct RecordFormatter {
     }
 
     /// Headers as kcat prints them, `name=value,name=value`; a null value is `NULL`.
-    private func appendHeaders(_ record: borrowing RecordView, to output: inout [UInt8]) {
-        var headers = record.headers
-        var isFirst = true
-        while let header = headers.next() {
-            if !isFirst { output.append(UInt8(ascii: ",")) }
-            isFirst = false
-            output.append(copying: header.key)
+    private func appendHeaders(_ record: Record, to output: inout [UInt8]) {
+        for (index, header) in record.headers.enumerated() {
+            if index > 0 { output.append(UInt8(ascii: ",")) }
+            output += header.key
             output.append(UInt8(ascii: "="))
-            if let value = header.value {
-                output.append(copying: value)
-            } else {
-                output += Array("NULL".utf8)
-            }
+            output += header.value ?? Array("NULL".utf8)
         }
     }
 }

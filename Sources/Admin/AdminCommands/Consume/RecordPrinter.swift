@@ -1,5 +1,6 @@
 import DMQClient
 import RecordFormat
+internal import SchemaFormat
 import SystemIO
 internal import TextFormats
 
@@ -8,23 +9,29 @@ final class RecordPrinter {
     private let options: ConsumeOptions
     private let output = Output()
     private let decompressor = Decompressor()
+    private let decoding: SchemaDecoding?
+    /// Copies of the records to decode, because a record in place cannot wait for its schema.
+    private var waiting: [(record: Record, type: TimestampType, deliveryCount: Int?)] = []
     private var text: [UInt8] = []
     private var json = JSONText()
     /// How many more records `--count` allows.
     private(set) var left: Int
 
-    init(_ options: ConsumeOptions) {
+    init(_ options: ConsumeOptions, _ client: Client) {
         self.options = options
+        decoding = options.decodes ? SchemaDecoding(client) : nil
         left = options.count
     }
 
     /// Whether `--count` records were printed.
     var isDone: Bool { left == 0 }
+    /// Whether `--decode` has failed for a key or value.
+    var hasUndecoded: Bool { decoding?.hasFailed ?? false }
 
     /// Prints records before `end`, and flushes the output.
     /// - Returns: the offset after the last printed record, or the next offset to read if all were printed.
-    func show(_ records: FetchedRecords, before end: Offset) throws -> Offset {
-        let stop = try printEach(of: records.partition, before: end) { visit in
+    func show(_ records: FetchedRecords, before end: Offset) async throws -> Offset {
+        let stop = try await printEach(of: records.partition, before: end) { visit in
             try records.forEach(decompressor) { record, type in visit(record, type, nil) }
         }
         return min(stop, records.nextPosition)
@@ -32,8 +39,8 @@ final class RecordPrinter {
 
     /// Prints acquired records, and flushes the output.
     /// - Returns: an offset before which all were printed.
-    func show(_ batch: ShareBatch) throws -> Offset {
-        try printEach(of: batch.partition, before: Offset(.max)) { visit in
+    func show(_ batch: ShareBatch) async throws -> Offset {
+        try await printEach(of: batch.partition, before: Offset(.max)) { visit in
             try batch.forEach(decompressor) { record, type, count in visit(record, type, count) }
         }
     }
@@ -44,7 +51,7 @@ final class RecordPrinter {
     /// - Returns: the offset of the first record that was not printed, or the greatest offset.
     private func printEach(
         of partition: TopicPartition, before end: Offset, _ forEach: (Visitor) throws -> Void
-    ) throws -> Offset {
+    ) async throws -> Offset {
         var position = Offset(.max)
         var failure: (any Error)?
         do {
@@ -67,6 +74,7 @@ final class RecordPrinter {
             failure = failure ?? error
         }
         do {
+            if let decoding { try await writeWaiting(of: partition, decoding) }
             try output.flush()
         } catch {
             throw failure ?? error
@@ -79,17 +87,36 @@ final class RecordPrinter {
         _ record: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
         _ deliveryCount: Int?
     ) throws {
-        if options.writesJSON { return try writeJSON(record, type, partition, deliveryCount) }
+        if decoding != nil { return waiting.append((Record(record), type, deliveryCount)) }
+        if options.writesJSON { return try writeJSON(Record(record), type, partition, deliveryCount) }
         text.removeAll(keepingCapacity: true)
         options.formatter.append(record, partition, to: &text)
         try output.write(text)
     }
 
+    private func writeWaiting(of partition: TopicPartition, _ decoding: SchemaDecoding) async throws {
+        let showsKey = options.writesJSON || options.formatter.hasKey
+        let showsValue = options.writesJSON || options.formatter.hasValue
+        for (record, type, deliveryCount) in exchange(&waiting, with: []) {
+            let key = showsKey ? await decoding.decode(.key, of: record, in: partition) : nil
+            let value = showsValue ? await decoding.decode(.value, of: record, in: partition) : nil
+            if options.writesJSON {
+                try writeJSON(record, type, partition, deliveryCount, key: key, value: value)
+                continue
+            }
+            var shown = record
+            shown.key = key?.shown ?? record.key
+            shown.value = value?.shown ?? record.value
+            text.removeAll(keepingCapacity: true)
+            options.formatter.append(shown, partition, to: &text)
+            try output.write(text)
+        }
+    }
+
     private func writeJSON(
-        _ view: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
-        _ deliveryCount: Int?
+        _ record: Record, _ type: TimestampType, _ partition: TopicPartition, _ deliveryCount: Int?,
+        key: SchemaDecoding.Outcome? = nil, value: SchemaDecoding.Outcome? = nil
     ) throws {
-        let record = Record(view)
         json.removeAll()
         json.object { json in
             json.field("topic", partition.topic)
@@ -98,7 +125,7 @@ final class RecordPrinter {
             json.field("timestamp", record.timestamp.rawValue)
             json.field("timestampType", type.name)
             if let deliveryCount { json.field("deliveryCount", deliveryCount) }
-            json.contentFields(of: record)
+            json.contentFields(of: record, key: key, value: value)
         }
         try output.line(json.text)
     }
@@ -106,9 +133,11 @@ final class RecordPrinter {
 
 extension JSONText {
     /// Writes the key, value and headers of a record.
-    mutating func contentFields(of record: Record) {
-        bytesField("key", record.key)
-        bytesField("value", record.value)
+    mutating func contentFields(
+        of record: Record, key: SchemaDecoding.Outcome? = nil, value: SchemaDecoding.Outcome? = nil
+    ) {
+        partFields("key", record.key, key)
+        partFields("value", record.value, value)
         array("headers") { json in
             for header in record.headers {
                 json.object { json in

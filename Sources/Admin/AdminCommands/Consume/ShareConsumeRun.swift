@@ -7,6 +7,7 @@ struct ShareConsumeRun {
     let group: String
     let options: ConsumeOptions
     let client: Client
+    let printer: RecordPrinter
 
     /// Between waits the run looks for a signal, and with `--exit` at the queue.
     private static let waitMilliseconds: Int64 = 250
@@ -18,14 +19,13 @@ struct ShareConsumeRun {
         configuration.maximumRecordCount = 500
         let stop = try StopRequest {}
         defer { stop.end() }
-        let printer = RecordPrinter(options)
         try await client.withShareConsumer(configuration) { consumer in
             while !stop.isRequested && !printer.isDone {
                 let wanted = options.count == .max ? nil : printer.left
                 if let batch = try await consumer.fetch(
                     milliseconds: Self.waitMilliseconds, recordCount: wanted)
                 {
-                    consumer.accept(batch, before: try printer.show(batch))
+                    consumer.accept(batch, before: try await printer.show(batch))
                     do { try await consumer.commit() } catch {
                         Terminal.complain("printed records may be delivered again: \(error)")
                     }

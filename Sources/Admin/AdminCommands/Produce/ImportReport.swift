@@ -2,14 +2,16 @@ import Base
 internal import ClusterTools
 import DMQClient
 
-/// A line in the inputs of `dmq produce --from-json`.
+/// A line in the inputs of `dmq produce --from-json` or `--schema`.
 struct InputPlace: CustomStringConvertible {
     var name = "the standard input"
     /// Orders the inputs.
     var number = 0
     var line = 1
+    /// What `line` counts.
+    var unit = "line"
 
-    var description: String { "line \(line) of \(name)" }
+    var description: String { "\(unit) \(line) of \(name)" }
 
     func precedes(_ other: InputPlace) -> Bool { (number, line) < (other.number, other.line) }
 }

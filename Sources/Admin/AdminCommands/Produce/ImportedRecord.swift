@@ -23,6 +23,15 @@ struct ImportedRecord {
             "headers", "partition", "timestamp", "topic", "offset", "timestampType", "deliveryCount",
         ]
 
+    /// A record that takes all else from the options.
+    init(key: [UInt8]?, value: [UInt8]?) {
+        self.key = key
+        self.value = value
+        headers = []
+        partition = nil
+        timestamp = nil
+    }
+
     /// - Returns: nil for an empty line.
     init?(line: ArraySlice<UInt8>) throws {
         if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 }) { return nil }

@@ -2,6 +2,7 @@ import Base
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
+internal import SchemaFormat
 import SystemIO
 
 /// `dmq produce`: writes records.
@@ -13,6 +14,8 @@ enum ProduceCommand {
             return 0
         }
     }
+
+    private static let schemaOptions = SchemaChoice.options(for: .value) + SchemaChoice.options(for: .key)
 
     private static let description = CommandDescription(
         name: "produce", summary: "Writes lines of the standard input or of files as records.",
@@ -66,7 +69,7 @@ enum ProduceCommand {
             CommandOption("allow-duplicates", .flag, summary: "without idempotence, send such records again"),
             CommandOption("print", .flag, summary: "print the partition and offset of every record"),
             CommandOption("no-progress", .flag, summary: "show no progress on the terminal"),
-        ], arguments: CommandArguments("TOPIC", count: 1...1, "the topic"),
+        ] + schemaOptions, arguments: CommandArguments("TOPIC", count: 1...1, "the topic"),
         examples: [
             CommandExample("echo hello | dmq produce greetings", "one record"),
             CommandExample(
@@ -76,10 +79,13 @@ enum ProduceCommand {
                 "each line of a file, compressed"),
             CommandExample("dmq produce blobs --whole-file --file picture.png", "a file as one record"),
             CommandExample("dmq consume a --exit --json | dmq produce b --from-json", "copies a topic"),
+            CommandExample("dmq produce orders --schema orders-value --file orders.jsonl", "encodes JSON"),
         ],
         notes: [
             "A line may have 64 MiB. With --from-json, --partition and --timestamp replace those of the "
-                + "lines, --header adds one, and the first bad line ends the command."
+                + "lines, --header adds one, and the first bad line ends the command.",
+            "With --schema, empty lines are skipped unless --null makes them tombstones, and the first line "
+                + "that does not fit ends the command.",
         ])
 }
 
@@ -105,6 +111,14 @@ struct ProduceOptions {
     let writesJSON: Bool
     let showsProgress: Bool
     let configuration: ProducerConfiguration
+    let keySchema: SchemaChoice?
+    let valueSchema: SchemaChoice?
+
+    var readsLines: Bool { !isWholeFile && delimiter == [0x0A] }
+    var hasJSONLines: Bool { readsJSON || (valueSchema != nil && readsLines && !isRaw) }
+    var encodes: Bool { keySchema != nil || valueSchema != nil }
+    /// Whether a line can be wrong, so that errors need its number.
+    var parsesLines: Bool { readsJSON || encodes }
 
     init(_ command: ParsedCommand) throws(CommandLineError) {
         topic = command.arguments[0]
@@ -140,6 +154,8 @@ struct ProduceOptions {
         writesJSON = command.flag("json")
         showsProgress = !command.flag("no-progress")
         configuration = try Self.configuration(command)
+        keySchema = try SchemaChoice(command, .key)
+        valueSchema = try SchemaChoice(command, .value)
     }
 
     private static func checkImport(_ command: ParsedCommand) throws(CommandLineError) {

@@ -17,6 +17,8 @@ final class ProduceRun {
     private var splitter: RecordSplitter
     private var place = InputPlace()
     private let imported = ImportReport()
+    private var keyEncoding: SchemaEncoding?
+    private var valueEncoding: SchemaEncoding?
 
     init(_ options: ProduceOptions, _ client: Client) throws {
         self.options = options
@@ -26,16 +28,20 @@ final class ProduceRun {
         progress = ProduceProgress(isWanted: options.showsProgress && !options.prints)
         splitter = RecordSplitter(
             delimiter: options.delimiter, dropsCarriageReturns: !options.isRaw && options.delimiter == [0x0A])
+        if !options.readsLines { place.unit = "record" }
     }
 
     func run() async throws {
         // A topic is created only when there is something to read.
         for path in options.files { try Self.checkReadable(path) }
+        let registry = RegistryCaller(client)
+        if let choice = options.keySchema { keyEncoding = try await SchemaEncoding(choice, registry) }
+        if let choice = options.valueSchema { valueEncoding = try await SchemaEncoding(choice, registry) }
         try await prepareTopic()
         var badLine: (place: InputPlace, reason: String)?
         do {
             for _ in 0..<options.repetitions { try await readInputs() }
-        } catch  where options.readsJSON {
+        } catch  where options.parsesLines {
             badLine = (place, "\(error)")
         }
         try await producer.flush()
@@ -50,7 +56,7 @@ final class ProduceRun {
     private func readInputs() async throws {
         if options.files.isEmpty { try await readInput(.standard) }
         for path in options.files {
-            place = InputPlace(name: path, number: place.number + 1)
+            place = InputPlace(name: path, number: place.number + 1, unit: place.unit)
             let input = try SequentialInput(path: path)
             if options.isWholeFile { try await readWhole(input) } else { try await readInput(input) }
         }
@@ -89,7 +95,7 @@ final class ProduceRun {
 
     private func readInput(_ input: SequentialInput) async throws {
         if input.isTerminal { progress.sayWaiting() }
-        var text = InputText(isRaw: options.isRaw, isText: options.readsJSON)
+        var text = InputText(isRaw: options.isRaw, isText: options.readsJSON || valueEncoding != nil)
         while true {
             let count = try input.read(into: chunk, 0..<chunk.byteCount)
             if count == 0 { break }
@@ -102,7 +108,7 @@ final class ProduceRun {
         }
         text.finish { splitter.append($0) }
         try await enqueueComplete()
-        if splitter.hasOnlyCarriageReturns, !options.readsJSON {
+        if splitter.hasOnlyCarriageReturns, !options.hasJSONLines {
             Terminal.complain(
                 "the input has carriage returns and no line feeds: it is one record; -d '\\r' separates there"
             )
@@ -119,7 +125,7 @@ final class ProduceRun {
             guard error.errno == .fileTooLarge else { throw error }
             try await refuseLongRecord()
         }
-        try await enqueue(bytes)
+        try await enqueue(valueEncoding == nil ? bytes : TextEncoding.utf8(bytes))
     }
 
     /// No request could carry a longer record.
@@ -128,7 +134,7 @@ final class ProduceRun {
     /// Ends the run without reading on, since the input may be endless. Earlier records are written.
     private func refuseLongRecord() async throws -> Never {
         let limit = ByteCountText.format(Int64(maximumRecordByteCount))
-        if options.readsJSON { throw CommandFailure("it is longer than \(limit)") }
+        if options.parsesLines { throw CommandFailure("it is longer than \(limit)") }
         try await producer.flush()
         try report.write(to: output)
         try output.flush()
@@ -163,17 +169,34 @@ final class ProduceRun {
         try report?.write(to: output)
     }
 
+    private func enqueueEncoded(_ bytes: [UInt8]) async throws {
+        for line in options.hasJSONLines ? Self.lines(ofJSON: bytes) : [bytes[...]] {
+            let (key, value) = keyAndValue(Array(line))
+            let isBlank = value != nil && line.allSatisfy { " \t\r\n".utf8.contains($0) }
+            if !isBlank || valueEncoding == nil {
+                try await enqueue(
+                    ImportedRecord(
+                        key: key.map { try keyEncoding?.encode($0) ?? $0 },
+                        value: value.map { try valueEncoding?.encode($0) ?? $0 }))
+            }
+            place.line += 1
+        }
+    }
+
+    /// A JSON string has no bare carriage return, so that one ends a line too.
+    private static func lines(ofJSON bytes: [UInt8]) -> [ArraySlice<UInt8>] {
+        bytes.split(separator: 0x0D, omittingEmptySubsequences: false)
+    }
+
     private func enqueueJSON(_ bytes: [UInt8]) async throws {
         if bytes.count > maximumRecordByteCount { try await refuseLongRecord() }
-        // A JSON string has no bare carriage return, so that one ends a line too.
-        for line in bytes.split(separator: 0x0D, omittingEmptySubsequences: false) {
+        for line in Self.lines(ofJSON: bytes) {
             if let record = try ImportedRecord(line: line) { try await enqueue(record) }
             place.line += 1
         }
     }
 
-    private func enqueue(_ bytes: [UInt8]) async throws {
-        if options.readsJSON { return try await enqueueJSON(bytes) }
+    private func keyAndValue(_ bytes: [UInt8]) -> (key: [UInt8]?, value: [UInt8]?) {
         var key = options.key
         var value: [UInt8]? = bytes
         if let separator = options.keySeparator, let place = bytes.firstRange(of: separator) {
@@ -184,6 +207,13 @@ final class ProduceRun {
             if key?.isEmpty == true { key = nil }
             if value?.isEmpty == true { value = nil }
         }
+        return (key, value)
+    }
+
+    private func enqueue(_ bytes: [UInt8]) async throws {
+        if options.readsJSON { return try await enqueueJSON(bytes) }
+        if options.encodes { return try await enqueueEncoded(bytes) }
+        let (key, value) = keyAndValue(bytes)
         progress.count(bytes.count)
         let report = self.report
         let note: DeliveryCompletion = { report.note($0) }
