@@ -14,6 +14,7 @@ from rest_client import Rest
 from scripts.frames import request, text_field
 from scripts.group_offsets import commit_offsets
 from scripts.waiting import eventually
+from site_registry import register, schemas
 
 WAYS = ["backup", "bucket", "mirror"]
 SECURED = {**AUTHORIZER, "super.users": "User:ANONYMOUS", "auto.create.topics.enable": "false"}
@@ -29,6 +30,7 @@ def fill(site):
     site.dmq("topic create t -c remote.storage.enable=true -c retention.ms=123456789")
     site.dmq("topic create plain")
     site.write("p", "plain")
+    register(site, "t")
     site.dmq("queue create jobs --topic t --attempts 7")
     jobs = Jobs(site.address, topic="t")
     jobs.bury("d")
@@ -59,6 +61,7 @@ def observed(site):
         "records of tiered topics": site.text() == "dof",
         "records of other topics": site.text(topic="plain") == "p",
         "topic settings": "123456789" in site.dmq("config get --topic t retention.ms"),
+        "schemas": schemas(site) == {1: "t"},
         "consumer offsets": site.committed() == 2,
         "consumer group settings": "54321" in site.dmq("config get --group g consumer.session.timeout.ms"),
         "queue positions": queue.get("start") == 1,

@@ -22,6 +22,12 @@ let bucketFuzzers = [
         ]
         offsets.write(to: &writer)
     },
+    fuzzer("bucket-schemas", SchemaCopy.self) { writer in
+        var builder = RecordBatchBuilder()
+        builder.append(Record(offset: Offset(0), timestamp: Timestamp(1), key: [1], value: [2]))
+        let copy = try? SchemaCopy(batches: builder.finish(compressor: Compressor()), settings: ["a": "b"])
+        copy?.write(to: &writer)
+    },
     fuzzer("bucket-heartbeat", ClusterHeartbeat.self) { writer in
         ClusterHeartbeat(writtenMilliseconds: 1, periodMilliseconds: 2).write(to: &writer)
     },

@@ -32,6 +32,8 @@ public final class BackupRun {
     /// The `delete.retention.ms` of each topic that is copied.
     private var tombstoneMilliseconds: [String: Int64] = [:]
     private var compactedTopics = NameSet()
+    /// False if `_schemas` is left out, or may not be read.
+    private var includesSchemas: Bool
 
     /// Partitions that are copied at the same time. Each has an open file.
     private static let partitionsAtOnce = 64
@@ -42,13 +44,15 @@ public final class BackupRun {
     /// - Parameters:
     ///   - path: an empty folder, or an earlier backup of the same cluster, which is continued.
     ///   - selection: names and patterns of topics; empty for all, or for those of the earlier backup.
+    ///   - includesSchemas: false leaves `_schemas` out. That of dmq's own registry joins any selection.
     ///   - store: the endpoint and the credentials, if `path` is the URL of a bucket.
     public init(
-        to path: String, topics selection: [String] = [], store: SettingValues = SettingValues(),
-        _ client: Client, _ observer: CopyObserver
+        to path: String, topics selection: [String] = [], includesSchemas: Bool = true,
+        store: SettingValues = SettingValues(), _ client: Client, _ observer: CopyObserver
     ) async throws {
         self.client = client
         self.observer = observer
+        self.includesSchemas = includesSchemas
         // Before the folder is created.
         let cluster = try await Admin(sharingTimeoutOf: client).describeCluster(includesFenced: true)
         brokerCount = cluster.brokers.count
@@ -57,6 +61,8 @@ public final class BackupRun {
         earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
         earlier.completed = content.completed ?? start
         earlier.groupSettings = content.groupSettings
+        // Earlier records need the schemas of their time.
+        earlier.topics = content.topics.filter(\.hasOwnSchemas)
         if content.clusterID != cluster.clusterID {
             throw CommandFailure(
                 "\(folder.path) has a backup of the cluster \(content.clusterID), but this is "
@@ -68,6 +74,10 @@ public final class BackupRun {
                 "the backup in \(folder.path) is of \(known); choose another folder for other topics")
         }
         topics = try await findTopics()
+        let choice = TopicChoice(content.selection)
+        if !includesSchemas || !(choice.isEmpty || choice.includes(SchemaTopic.name)) {
+            topics.removeAll { $0.name == SchemaTopic.name }
+        }
         try await readReplicationFactors()
         commits = try await readCommits(Set(topics.map(\.name)))
         try await merge(topics)
@@ -83,7 +93,10 @@ public final class BackupRun {
         content.completed = nil
         try folder.write(content)
         var progress = CopyProgress(records: 0, observer)
-        try await copy(topics, &progress, isStopRequested)
+        // The first copy serves an interrupted backup. The second has the schemas of all copied records.
+        try await copySchemas(&progress, isStopRequested)
+        try await copy(topics.filter { $0.name != SchemaTopic.name }, &progress, isStopRequested)
+        try await copySchemas(&progress, isStopRequested)
         if isStopRequested() { throw CommandFailure("interrupted; the same command continues the backup") }
         try await checkIDs(topics)
         // A topic that the backup keeps without the cluster also keeps its offsets.
@@ -93,7 +106,9 @@ public final class BackupRun {
             + content.commits.filter {
                 partialGroups?.contains($0.group) == false || !copied.contains($0.partition.topic)
             }
-        if topics.isEmpty, !content.topics.isEmpty {
+        // Clients bring `_schemas` back by themselves.
+        let hasOtherTopics = topics.contains { $0.name != SchemaTopic.name }
+        if !hasOtherTopics, content.topics.count > topics.count {
             // The cluster may have lost its disks, and wait for this backup.
             observer.warn("the cluster has none of the topics; the backup keeps its settings and permissions")
         } else {
@@ -234,6 +249,36 @@ public final class BackupRun {
             guard case .success(let found)? = current[topic.name], found.id != topic.id else { continue }
             reportIncomplete("\(topic.name) was deleted and created again during the backup; run it again")
         }
+    }
+
+    // MARK: Schemas
+
+    private func copySchemas(_ progress: inout CopyProgress, _ isStopRequested: () -> Bool) async throws {
+        guard includesSchemas, !isStopRequested() else { return }
+        if !topics.contains(where: { $0.name == SchemaTopic.name }), let topic = await findOwnSchemas() {
+            topics.append(topic)
+            try await readReplicationFactors()
+            try await merge([topic])
+        }
+        try await copy(topics.filter { $0.name == SchemaTopic.name }, &progress, isStopRequested)
+    }
+
+    /// A failure does not keep the chosen topics from being copied.
+    private func findOwnSchemas() async -> TopicDescription? {
+        do {
+            guard let found = try await PresentSchemas.find(client), found.isOwned else { return nil }
+            // Only a fetch shows whether this user may read it.
+            _ = try await found.read(limit: 1)
+            return found.topic
+        } catch let error as ClientError where error.code == .topicAuthorizationFailed {
+            observer.warn(
+                "schemas are not copied, if the cluster has any: that needs Read and DescribeConfigs on "
+                    + "\(SchemaTopic.name); --skip-schemas leaves them out")
+        } catch {
+            reportIncomplete("\(SchemaTopic.name) is not copied: \(error)")
+        }
+        includesSchemas = false
+        return nil
     }
 
     // MARK: Records

@@ -2,6 +2,7 @@ import Base
 internal import ClusterTools
 public import DMQClient
 import RecordFormat
+internal import RemoteLog
 public import Settings
 import SystemIO
 
@@ -15,6 +16,8 @@ public final class RestoreRun {
         public var allowsIncomplete = false
         /// Also restores records that retention or trimming had deleted in the cluster.
         public var includesDeletedRecords = false
+        /// Whether `_schemas` is restored. That of dmq's own registry comes with any choice of topics.
+        public var includesSchemas = true
         /// The endpoint and the credentials for a bucket.
         public var store = SettingValues()
 
@@ -56,7 +59,7 @@ public final class RestoreRun {
         }
         let choice = TopicChoice(options.topics)
         isWhole = choice.isEmpty
-        topics = content.topics.filter { choice.isEmpty || choice.includes($0.name) }
+        topics = content.topics.filter { choice.isEmpty || choice.includes($0.name) || $0.hasOwnSchemas }
         if let missing = choice.names.first(where: { name in !topics.contains { $0.name == name } }) {
             throw CommandFailure("the backup has no topic \(missing)")
         }
@@ -68,7 +71,9 @@ public final class RestoreRun {
         let target = try await RestoreTarget(Admin(sharingTimeoutOf: client))
         adaptTiering(to: target)
         let storedID = try folder.producerID(cluster: target.clusterID)
-        let (restored, complete) = try await prepareTopics(target)
+        let schemas = try await prepareSchemas(target)
+        let (others, complete) = try await prepareTopics(target)
+        let restored = schemas + others
         let total = restored.flatMap(\.topic.partitions).reduce(0) { $0 + $1.recordCount }
         var progress = CopyProgress(records: total, observer)
         try await write(restored.map(\.topic), isOpen: true, storedID: storedID, &progress)
@@ -114,6 +119,50 @@ public final class RestoreRun {
             topics[place].settings.removeAll { $0.name == enable }
             observer.warn("\(topic.name) does not get \(enable), because the cluster has no tiered storage")
         }
+    }
+
+    /// Takes `_schemas` out of the topics, and creates it first: the registry is read-only from then on,
+    /// until the topic gets its settings.
+    /// - Returns: the topic, if it needs records.
+    private func prepareSchemas(_ target: RestoreTarget) async throws -> [RestoredTopic] {
+        guard let place = topics.firstIndex(where: { $0.name == SchemaTopic.name }) else { return [] }
+        // No registry has a topic with several partitions.
+        if options.includesSchemas, !topics[place].hasOwnSchemas, topics[place].partitions.count != 1 {
+            return []
+        }
+        let topic = topics.remove(at: place)
+        guard options.includesSchemas else { return [] }
+        var verdict = try await PresentSchemas.verdict(for: topic, target, client) {
+            try schemaLog(of: topic)
+        }
+        if case .write(let presentCount) = verdict {
+            let restored = RestoredTopic(topic, client)
+            let ends: [Offset]? = presentCount.map { count in
+                topic.partitions.map { $0.number == 0 ? Offset(Int64(count)) : .zero }
+            }
+            do {
+                if try await restored.prepare(ends, target, warn: observer.warn) == .open {
+                    return [restored]
+                }
+            } catch let error as ClientError where error.code == .topicAuthorizationFailed {
+                verdict = .leave(PresentSchemas.denial)
+            }
+        }
+        if case .leave(let reason) = verdict {
+            observer.warn(PresentSchemas.warning(reason))
+            if isWhole || TopicChoice(options.topics).includes(topic.name) { isClean = false }
+        }
+        return []
+    }
+
+    private func schemaLog(of topic: BackupContent.Topic) throws -> SchemaLog {
+        var log = SchemaLog()
+        guard let partition = topic.partitions.first, let file = try folder.batches(topic, partition) else {
+            return log
+        }
+        if let start = partition.start { _ = try file.skip(before: start) }
+        while let header = try file.peek() { try log.append(file.readBatch(header)) }
+        return log
     }
 
     /// - Returns: topics that need records, and topics that have all of them.
@@ -218,10 +267,7 @@ public final class RestoreRun {
         _ restores: [PartitionRestore], _ pace: inout UploadPace, _ progress: inout CopyProgress
     ) async throws {
         var open = restores
-        var configuration = ProducerConfiguration()
-        configuration.batchByteCount = 1 << 20
-        configuration.requestByteCount = 8 << 20
-        let producer = try Producer(client, configuration)
+        let producer = try Producer(client, Self.producerConfiguration)
         let failure = Locked<String?>(nil)
         while !open.isEmpty {
             var left: [PartitionRestore] = []
@@ -248,8 +294,15 @@ public final class RestoreRun {
         if let text = failure.withLock({ $0 }) { throw CommandFailure(text) }
     }
 
+    static var producerConfiguration: ProducerConfiguration {
+        var configuration = ProducerConfiguration()
+        configuration.batchByteCount = 1 << 20
+        configuration.requestByteCount = 8 << 20
+        return configuration
+    }
+
     /// Nil if a batch was written at `start`.
-    private static func failure(
+    static func failure(
         _ result: Result<RecordMetadata, ClientError>, _ place: TopicPartition, start: Offset
     ) -> String? {
         switch result {

@@ -47,6 +47,11 @@ struct RestoredTopic {
         ] + timestampLimits.map { ($0, "\(Int64.max)") }
     }
 
+    /// Whether a topic with these settings of its own is still being restored.
+    static func isInterrupted(_ settings: [String: String], _ target: RestoreTarget) -> Bool {
+        temporarySettings(target.timestampLimits).allSatisfy { settings[$0.name] == $0.value }
+    }
+
     /// A tiered topic may be larger than the disks, so it uploads and evicts while it is restored.
     private var tieringSettings: [(name: String, value: String)] {
         let names = [
@@ -71,7 +76,7 @@ struct RestoredTopic {
             return .open
         }
         let changed = try await changedSettings()
-        let isInterrupted = temporary.allSatisfy { changed[$0.name] == $0.value }
+        let isInterrupted = Self.isInterrupted(changed, target)
         let isComplete = ends.map(\.rawValue) == topic.partitions.map(\.recordCount)
         let isTiered =
             changed[TopicSettings.remoteStorageEnable.name].flatMap { Bool(settingText: $0) } == true
@@ -82,9 +87,14 @@ struct RestoredTopic {
         if isInterrupted { return .open }
         if isComplete { return .done }
         guard ends.allSatisfy({ $0 == .zero }) else { return .refused("it exists with other records") }
+        // Records may be older than the validation, or than the deletion of their schema.
+        let validation: [(name: String, value: String)] = [
+            TopicSettings.keyValidation, TopicSettings.valueValidation,
+        ]
+        .filter { changed[$0.name] != nil }.map { ($0.name, "false") }
         try await admin.alterSettings(
             of: .topic(topic.name),
-            (temporary + tieringSettings).map { ($0.name, ConfigChange.set($0.value)) })
+            (temporary + tieringSettings + validation).map { ($0.name, ConfigChange.set($0.value)) })
         return .open
     }
 
@@ -98,6 +108,11 @@ struct RestoredTopic {
             .sorted()
             .map { ($0, ConfigChange.delete) }
         changes += topic.settings.map { ($0.name, .set($0.value)) }
+        if topic.hasOwnSchemas {
+            // Kafka and earlier releases would refuse the settings of dmq's registry.
+            let known = try await admin.describeSettings(of: .topic(topic.name)).map(\.name)
+            changes.removeAll { !known.contains($0.0) }
+        }
         try await admin.alterSettings(of: .topic(topic.name), changes)
     }
 

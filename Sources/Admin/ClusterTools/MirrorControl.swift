@@ -43,10 +43,18 @@ public struct MirrorControl: Sendable {
         topics: [ManageMirrorRequest.Topic] = [],
         isDryRun: Bool = false
     ) async throws(ClientError) -> MirrorStatus? {
-        let request = ManageMirrorRequest(
+        var request = ManageMirrorRequest(
             operation: operation.rawValue, name: name, validateOnly: isDryRun, includesPartitions: true,
             options: options, topics: topics)
-        return try await Admin(client).manageMirror(request).first
+        do throws(ClientError) {
+            return try await Admin(client).manageMirror(request).first
+        } catch {
+            // A release without a schema registry does not know this option.
+            let name = MirrorImage.Key.schemas.rawValue
+            guard "\(error)".contains("a mirror has no option \(name)") else { throw error }
+            request.options.removeAll { $0.name == name }
+            return try await Admin(client).manageMirror(request).first
+        }
     }
 
     /// The status with all partitions.

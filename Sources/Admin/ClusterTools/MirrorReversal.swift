@@ -20,6 +20,8 @@ public struct MirrorReversal {
     private let former: MirrorControl
     private let status: MirrorStatus
     private let limit: Duration
+    /// Gets what an operator has to know before anything changes.
+    public var warn: (String) -> Void = { _ in }
 
     private static let advice = "run the command again to go on"
     private static let partitionsPerCut = 500
@@ -142,7 +144,8 @@ public struct MirrorReversal {
             throw CommandFailure(
                 "cluster \(cluster) is not the former source; create a new mirror there instead")
         }
-        let all = try await Admin(former.client).describeTopics()
+        var all = try await Admin(former.client).describeTopics()
+        if all[SchemaTopic.name] != nil, try await formerKeepsSchemas() { all[SchemaTopic.name] = nil }
         return try status.topics.compactMap { topic in
             guard let found = try all[topic.name]?.get() else { return nil }
             guard found.id == topic.sourceTopicID || topic.sourceTopicID == .none else {
@@ -151,6 +154,35 @@ public struct MirrorReversal {
             }
             return found
         }
+    }
+
+    /// Topics outside the mirror may need the schemas that only the former source has. They are cut off only
+    /// if the mirror's patterns choose `_schemas`.
+    private func formerKeepsSchemas() async throws -> Bool {
+        var mirror = MirrorImage(name: status.name)
+        for option in status.options { mirror.values[option.name] = option.value }
+        let (name, place) = (SchemaTopic.name, SchemaTopic.partition)
+        guard mirror.schemas != .chosen, let copied = status.topics.first(where: { $0.name == name }) else {
+            return false
+        }
+        // An earlier run may have decided already.
+        let begun = try await Admin(former.client).manageMirror(ManageMirrorRequest()).first {
+            $0.name == status.name
+        }
+        if let topic = begun?.topics.first(where: { $0.name == name }),
+            topic.stage != MirrorStage.promoted.rawValue
+        {
+            return false
+        }
+        let end = try await former.client.offsets([place], .latest)[place]?.offset
+        if mirror.schemas == .takenAlong, end == copied.partitions.first?.endOffset {
+            warn("note: the schemas follow, and the former source's registry becomes read-only")
+            return false
+        }
+        let reason =
+            mirror.schemas == .leftOut ? "\(name) is left out" : "the former source has changed its own"
+        warn(MirroredSchemas.warning(reason))
+        return true
     }
 
     /// The number of this reversal.

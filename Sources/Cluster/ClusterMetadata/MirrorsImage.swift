@@ -27,6 +27,8 @@ public struct MirrorImage: Equatable, Sendable {
         case excludedGroups = "exclude.groups"
         /// "false" if ACLs do not follow.
         case acls
+        /// "true" if `_schemas` follows although no pattern chooses it.
+        case schemas
         /// Bytes per second for each broker.
         case throttle
         /// How often the direction has been reversed.

@@ -15,6 +15,7 @@ public struct CarriedState: Sendable {
         CarriedState(name: "records of tiered topics", ways: [.backup, .bucket, .mirror]),
         CarriedState(name: "records of other topics", ways: [.backup, .mirror]),
         CarriedState(name: "topic settings", ways: [.backup, .bucket, .mirror]),
+        CarriedState(name: "schemas", ways: [.backup, .bucket, .mirror]),
         CarriedState(name: "consumer offsets", ways: [.backup, .bucket, .mirror]),
         CarriedState(name: "consumer group settings", ways: [.backup]),
         CarriedState(name: "queue positions", ways: [.backup, .mirror]),

@@ -12,7 +12,7 @@ public struct MirrorOrder: Sendable {
     /// The values that operators set and see, besides the client properties.
     public static let optionKeys: [MirrorImage.Key] = [
         .source, .sourceClusterID, .topics, .excludedTopics, .groups, .excludedGroups, .acls, .throttle,
-        .generation,
+        .generation, .schemas,
     ]
     /// Each mirror has connections from every lane to every broker of its source.
     private static let mirrorLimit = 64
@@ -124,7 +124,8 @@ public struct MirrorOrder: Sendable {
         if let known {
             // A reversal that is run again may name other brokers.
             let keys = operation == .adopt ? [.sourceClusterID, .generation] : Self.optionKeys
-            let isSame = keys.allSatisfy { known.mirror[$0] == mirror[$0] }
+            // The same command of an earlier release has not set `schemas`.
+            let isSame = keys.allSatisfy { $0 == .schemas || known.mirror[$0] == mirror[$0] }
             let hasSameLogin = operation == .adopt || known.mirror.clientProperties == mirror.clientProperties
             if isSame, hasSameLogin, known.mirror.phase != .ended { return nil }
             let isLater = (mirror.number(.generation) ?? 0) > (known.mirror.number(.generation) ?? 0)

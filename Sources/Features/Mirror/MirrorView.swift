@@ -37,6 +37,13 @@ extension MirrorImage {
         NameFilter(included: list(.topics), excluded: list(.excludedTopics) + ["__*"])
     }
 
+    public var schemas: MirroredSchemas {
+        if topicFilter.includes(SchemaTopic.name) { return .chosen }
+        let isAllowed = NameFilter(included: ["*"], excluded: list(.excludedTopics)).includes(
+            SchemaTopic.name)
+        return isAllowed && self[.schemas] == "true" ? .takenAlong : .leftOut
+    }
+
     /// The topics of the source that the mirror is to copy, in order.
     public func selection(in source: SourceView) -> [String] {
         source.topics.keys.filter(topicFilter.includes).sorted()

@@ -20,7 +20,7 @@ public struct TopicPlan: Sendable {
         "message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "compression.type",
     ]
     /// Settings about replicas, durability and tiering are missing here: each cluster has its own.
-    public static let followedSettings =
+    private static let commonSettings =
         essentialSettings + [
             "segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes",
             "min.cleanable.dirty.ratio", "compression.gzip.level",
@@ -43,14 +43,35 @@ public struct TopicPlan: Sendable {
         "this cluster has \(shortList(names, limit: 5)) already; use --exclude-topic, or delete them"
     }
 
+    /// The names of the settings that a topic gets from its source.
+    public static func followedSettings(of topic: String, _ view: MirrorView) -> [String] {
+        if topic == SchemaTopic.name { return commonSettings + MirroredSchemas.topicSettings }
+        return view[SchemaTopic.name] == nil
+            ? commonSettings : commonSettings + MirroredSchemas.validationSettings
+    }
+
     /// The topics whose settings the plan needs: those that follow, and new ones.
     public static func topics(of view: MirrorView, _ source: SourceView) -> [String] {
         let own = view.topics.filter {
             $0.stage.follows && source.topics[$0.name]?.replaces($0.state.sourceID) == false
         }
-        return NameSet(view.mirror.selection(in: source)).subtracting(view.topics.map(\.name)).union(
-            own.map(\.name)
-        ).sorted()
+        var wanted = NameSet(view.mirror.selection(in: source))
+        if view.mirror.schemas == .takenAlong, source.topics[SchemaTopic.name] != nil {
+            wanted.insert(SchemaTopic.name)
+        }
+        return wanted.subtracting(view.topics.map(\.name)).union(own.map(\.name)).sorted()
+    }
+
+    /// Schemas that no pattern chooses must not hold up a promotion, so their obstacles are only warnings.
+    /// - Parameter code: the source's answer to the question for the settings of `_schemas`.
+    private mutating func leavesSchemas(_ code: ErrorCode?, _ metadata: MetadataImage) -> Bool {
+        let denial =
+            code == .topicAuthorizationFailed ? "the mirror lacks permissions on \(SchemaTopic.name)" : nil
+        guard view.mirror.schemas == .takenAlong,
+            let reason = MirroredSchemas.obstacle(in: metadata) ?? denial
+        else { return false }
+        notes.append(MirroredSchemas.warning(reason))
+        return true
     }
 
     /// - Parameters:
@@ -73,6 +94,9 @@ public struct TopicPlan: Sendable {
         for name in Self.topics(of: view, source) {
             guard let original = source.topics[name], original.partitionCount > 0 else { continue }
             let own = view[name]
+            if own == nil, name == SchemaTopic.name, leavesSchemas(results[name]?.errorCode, metadata) {
+                continue
+            }
             if own == nil, metadata.topics[name] != nil {
                 taken.append(name)
                 continue
@@ -81,7 +105,7 @@ public struct TopicPlan: Sendable {
             if let result = results[name], result.errorCode == .none {
                 // A stopped copy may have the only intact records, which a shorter retention would delete.
                 if own?.withoutStops.isEmpty != false {
-                    change.settings = Self.differences(
+                    change.settings = differences(
                         result, metadata.configurations[.topic(name)], defaults)
                 }
             } else if settings != nil {
@@ -113,15 +137,16 @@ public struct TopicPlan: Sendable {
         }
     }
 
-    private static func differences(
+    private func differences(
         _ result: DescribeConfigsResponse.DescribeConfigsResult, _ present: [String: String],
         _ defaults: (String) -> String?
     ) -> [UpdateMirrorRequest.Setting] {
         var changes: [UpdateMirrorRequest.Setting] = []
-        for setting in result.configs where followedSettings.contains(setting.name) && setting.value != nil {
+        let followed = Self.followedSettings(of: result.resourceName, view)
+        for setting in result.configs where followed.contains(setting.name) && setting.value != nil {
             let isNeeded =
-                setting.configSource == topicSource
-                || (essentialSettings.contains(setting.name) && setting.value != defaults(setting.name))
+                setting.configSource == Self.topicSource
+                || (Self.essentialSettings.contains(setting.name) && setting.value != defaults(setting.name))
             let wanted = isNeeded ? setting.value : nil
             if wanted != present[setting.name] { changes.append(.init(name: setting.name, value: wanted)) }
         }

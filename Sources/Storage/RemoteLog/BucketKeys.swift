@@ -5,8 +5,9 @@
 //   manifests/FOLDER/PARTITION/GENERATION-REVISION            RemoteManifest
 //   clusters/ARCHIVE/topics/0-OFFSET                          ClusterDescription
 //   clusters/ARCHIVE/groups/PARTITION/EPOCH-OFFSET            GroupOffsets
+//   clusters/ARCHIVE/schemas/GENERATION-OFFSET                SchemaCopy
 //
-// Of the last three, the greatest key counts. A request that reaches the store late therefore cannot bring an
+// Of the last four, the greatest key counts. A request that reaches the store late therefore cannot bring an
 // older state back, and no conditional writes are needed.
 
 public import RecordFormat
@@ -72,11 +73,17 @@ struct ArchiveKeys {
     var heartbeat: String { "\(Self.root)\(archive)/heartbeat" }
     var topicsPrefix: String { "\(Self.root)\(archive)/topics/" }
     var groupsPrefix: String { "\(Self.root)\(archive)/groups/" }
+    var schemasPrefix: String { "\(Self.root)\(archive)/schemas/" }
 }
 
 /// The last part of the key of an object that has versions.
 func versionName(_ major: some BinaryInteger, _ minor: Int64) -> String {
     "\(padded(major, to: 10))-\(padded(minor, to: 20))"
+}
+
+/// The first number of a key that ends with a `versionName`.
+func majorVersion(of key: String) -> Int64 {
+    key.split(separator: "/").last.flatMap { Int64($0.prefix { $0 != "-" }) } ?? 0
 }
 
 private func padded(_ number: some BinaryInteger, to width: Int, radix: Int = 10) -> String {

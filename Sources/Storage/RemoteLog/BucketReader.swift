@@ -37,6 +37,18 @@ public struct BucketReader: Sendable {
         return found.flatMap(\.all)
     }
 
+    /// The newest copy of a cluster's `_schemas`; nil if it has written none.
+    public func schemas(archive: String) throws(ObjectStoreError) -> SchemaCopy? {
+        try newest(in: ArchiveKeys(archive: archive).schemasPrefix)
+    }
+
+    /// The keys of the copies that the newest one does not continue.
+    public func earlierSchemaKeys(archive: String) throws(ObjectStoreError) -> [String] {
+        let keys = try store.versions(in: ArchiveKeys(archive: archive).schemasPrefix)
+        let newest = keys.last.map(majorVersion)
+        return keys.filter { majorVersion(of: $0) != newest }
+    }
+
     func newest<Value: BucketFormat>(
         inEach prefixes: [String], _ skipping: ((ObjectStoreError) -> Void)?
     ) throws(ObjectStoreError) -> [Value] {

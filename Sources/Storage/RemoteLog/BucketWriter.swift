@@ -187,6 +187,26 @@ public struct BucketWriter: Sendable {
         try replace(try store.versions(in: prefix), with: offsets, at: key)
     }
 
+    /// Stores the records of `_schemas`, unless the bucket has them all. They replace only a copy that they
+    /// continue. Otherwise they begin a new generation, because that copy may be the last of some schemas.
+    public func publish(_ copy: SchemaCopy, archive: String) throws(ObjectStoreError) {
+        let prefix = ArchiveKeys(archive: archive).schemasPrefix
+        let known = try store.versions(in: prefix)
+        var generation = known.last.map(majorVersion) ?? 0
+        var key: String { prefix + versionName(generation, copy.log.endOffset) }
+        if let newest = known.last {
+            do throws(ObjectStoreError) {
+                let stored: SchemaCopy = try reader.value(at: newest)
+                if stored.log.continues(copy.log) { return }
+                if !copy.log.continues(stored.log) { generation = generation.addingSaturated(1) }
+            } catch {
+                guard error.kind == .damaged else { throw error }
+                if newest > key { generation = generation.addingSaturated(1) }
+            }
+        }
+        try replace(known.filter { majorVersion(of: $0) == generation }, with: copy, at: key)
+    }
+
     /// Shows that the cluster of an archive runs.
     public func publish(_ heartbeat: ClusterHeartbeat, archive: String) throws(ObjectStoreError) {
         try store.put(ArchiveKeys(archive: archive).heartbeat, heartbeat.encoded())

@@ -14,8 +14,8 @@ enum BackupCommand {
             let line = ProgressLine()
             defer { line.erase() }
             let backup = try await BackupRun(
-                to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client,
-                line.observer)
+                to: path, topics: command.texts("topic"), includesSchemas: !command.flag("skip-schemas"),
+                store: StoreArguments.settings(command), client, line.observer)
             Terminal.complain(CarriedState.leftBehind(by: .backup))
             if command.has("topic") { Terminal.complain(CarriedState.choiceNote) }
             let stop = try StopRequest {}
@@ -35,6 +35,9 @@ enum BackupCommand {
         "topic", short: "t", .text, placeholder: "TOPIC", repeats: true,
         summary: "only this topic, or topics that match a pattern such as 'events-*'")
 
+    static let schemasOption = CommandOption(
+        "skip-schemas", .flag, summary: "leave out the registry's topic _schemas")
+
     private static let pruneOption = CommandOption(
         "prune", .duration, placeholder: "AGE",
         summary: "remove what the cluster deleted at least this long ago")
@@ -42,7 +45,7 @@ enum BackupCommand {
     private static let description = CommandDescription(
         name: "backup",
         summary: "Copies topics, settings and group offsets of a running cluster into a folder or bucket.",
-        options: ClientOptions.all + StoreArguments.all + [topicOption, pruneOption],
+        options: ClientOptions.all + StoreArguments.all + [topicOption, schemasOption, pruneOption],
         arguments: CommandArguments(
             "FOLDER", count: 1...1, "the backup, also s3://BUCKET/PREFIX; a later run adds new records"),
         examples: [

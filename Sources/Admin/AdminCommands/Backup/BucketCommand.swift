@@ -46,6 +46,9 @@ enum BucketCommand {
             for folder in result.otherFolders {
                 try output.line("not verified: segments/\(folder), of another archive or a deleted topic")
             }
+            if let count = result.schemaRecordCount {
+                try output.line("\(SchemaTopic.name): \(counted(count, "record"))")
+            }
             let good = readsRecords ? "no damage" : "all are there"
             let verdict = result.faultCount == 0 ? good : counted(result.faultCount, "fault")
             let others =

@@ -30,6 +30,7 @@ enum RestoreCommand {
             let restore = BucketRestore(bucket, client, ProgressLine().observer)
             restore.mode = given.first?.mode ?? .replaceLost
             restore.allowsIncomplete = command.flag("incomplete")
+            restore.includesSchemas = !command.flag("skip-schemas")
             restore.discardsLocalRecords = command.flag("discard-local")
             Terminal.complain(CarriedState.leftBehind(by: .bucket))
             try await restore.run(archive: command.textIfGiven("archive"), topics: command.texts("topic"))
@@ -46,6 +47,7 @@ enum RestoreCommand {
         options.topics = command.texts("topic")
         options.store = try StoreArguments.settings(command)
         options.allowsIncomplete = command.flag("incomplete")
+        options.includesSchemas = !command.flag("skip-schemas")
         options.includesDeletedRecords = command.flag("all-records")
         return try await ClientOptions.withOutput(command) { client, output in
             let line = ProgressLine()
@@ -89,7 +91,7 @@ enum RestoreCommand {
     private static let description = CommandDescription(
         name: "restore", summary: "Writes topics, settings and group offsets of a backup to a cluster.",
         options: ClientOptions.all + StoreArguments.all + [
-            BackupCommand.topicOption, BucketCommand.archiveOption,
+            BackupCommand.topicOption, BackupCommand.schemasOption, BucketCommand.archiveOption,
             CommandOption("check", .flag, summary: "only read the backup and verify its checksums"),
             CommandOption(
                 "incomplete", .flag, summary: "also an unfinished backup, or a bucket without its end"),

@@ -42,9 +42,15 @@ struct MirrorRun {
     }
 
     func create(_ options: [ManageMirrorRequest.Option]) async throws {
-        let topics = try await mirror.perform(.create, options: options, isDryRun: true)?.topics ?? []
+        let options =
+            options + [ManageMirrorRequest.Option(name: MirrorImage.Key.schemas.rawValue, value: "true")]
+        let preview = try await mirror.perform(.create, options: options, isDryRun: true)
+        let topics = preview?.topics ?? []
         announceLimits()
         if !report.isJSON { Terminal.complain(CarriedState.choiceNote) }
+        for note in preview?.notes ?? [] where !report.isJSON || note.hasPrefix(TopicPlan.warningPrefix) {
+            Terminal.complain(note)
+        }
         if !command.isDryRun { try await mirror.perform(.create, options: options) }
         try output.list(
             topics, asJSON: report.isJSON,
@@ -53,7 +59,9 @@ struct MirrorRun {
                 .number("partitions", "partitionCount") { $0.partitionCount },
             ])
         try confirm("created")
-        if topics.isEmpty {
+        if topics.allSatisfy({
+            $0.name == SchemaTopic.name && !TopicChoice(command.texts("topic")).includes($0.name)
+        }) {
             Terminal.complain("no topic that the mirror may describe matches yet; patterns have * and ?")
         }
     }
@@ -114,8 +122,9 @@ struct MirrorRun {
             clientID: command.text("client-id"))
         configuration.apiMilliseconds = max(1, command.duration("timeout").wholeMilliseconds)
         let former = try Client(configuration)
-        let reversal = MirrorReversal(
+        var reversal = MirrorReversal(
             mirror, status, former: MirrorControl(mirror.name, former), limit: command.duration("wait"))
+        reversal.warn = { Terminal.complain($0) }
         do {
             if command.isDryRun {
                 try await reversal.preview(access: access, report: report.cut)

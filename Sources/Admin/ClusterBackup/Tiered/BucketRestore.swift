@@ -27,6 +27,8 @@ public final class BucketRestore {
     public var allowsIncomplete = false
     /// Lets a reclaim drop local records at offsets for which the bucket has records too.
     public var discardsLocalRecords = false
+    /// Whether `_schemas` is restored. That of dmq's own registry comes with any choice of topics.
+    public var includesSchemas = true
 
     /// The partitions of the tiered topics.
     public private(set) var partitions: [TieredPartition] = []
@@ -67,8 +69,11 @@ public final class BucketRestore {
             let new = archive.topics.filter { existing[$0.name] == nil }
             try checkOwnersAreLost(of: new, except: mode == .reclaim ? own ?? archive : own)
         }
+        let isChosen = topics.isEmpty || TopicChoice(topics).includes(SchemaTopic.name)
+        let skipsSchemaTopic =
+            includesSchemas ? try await restoreSchemas(of: archive, target, isChosen: isChosen) : true
         var restored: [Archive.Topic] = []
-        for topic in archive.topics {
+        for topic in archive.topics where topic.name != SchemaTopic.name || !skipsSchemaTopic {
             do {
                 if mode == .reclaim, let found = existing[topic.name] {
                     try await reclaim(topic, found)
@@ -93,6 +98,26 @@ public final class BucketRestore {
             }
         }
         try await restoreGroups(of: archive)
+    }
+
+    /// - Parameter isChosen: whether the restore is incomplete if the cluster keeps other schemas.
+    /// - Returns: false if `_schemas` is a topic like any other, as in the bucket of an earlier release.
+    private func restoreSchemas(of archive: Archive, _ target: RestoreTarget, isChosen: Bool) async throws
+        -> Bool
+    {
+        do {
+            guard let schemas = try StoredSchemas(of: archive, bucket, warn: warn) else { return false }
+            if let reason = try await schemas.restore(to: target, client, warn: warn) {
+                warn(PresentSchemas.warning(reason))
+                if isChosen { isClean = false }
+            } else {
+                topicCount += 1
+            }
+        } catch {
+            if (error as? ObjectStoreError)?.kind == .unavailable { throw error }
+            complain("the schemas are not restored: \(error)")
+        }
+        return true
     }
 
     private func choose(_ name: String?, own: Archive?, topics: [String]) throws -> Archive {

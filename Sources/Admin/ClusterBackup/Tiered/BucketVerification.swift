@@ -10,6 +10,8 @@ public struct BucketVerification {
     public private(set) var partitions: [TieredPartition] = []
     public private(set) var segmentCount = 0
     public private(set) var faultCount = 0
+    /// Nil unless the archive has an intact copy of `_schemas`.
+    public private(set) var schemaRecordCount: Int?
     /// Segments in no manifest: uploads under way, and leftovers that the leader will delete.
     public private(set) var unlistedCount = 0
     /// Folders of topics that the archive does not have. Its cluster never deletes those of others.
@@ -36,6 +38,11 @@ public struct BucketVerification {
         let archive = try bucket.archive(named: name, topics: topics, warn: observer.warn)
         do { _ = try bucket.reader.groupOffsets(archive: archive.archive) } catch {
             try report(error, in: "groups")
+        }
+        do throws(ObjectStoreError) {
+            schemaRecordCount = try StoredSchemas(of: archive, bucket, warn: observer.warn)?.log.records.count
+        } catch {
+            try report(error, in: "schemas")
         }
         var logs: [(place: TopicPartition, keys: PartitionKeys, manifest: RemoteManifest)] = []
         for topic in archive.topics {

@@ -17,6 +17,10 @@ struct ServiceHooks {
     var coordinate: (CoordinateRequest, @escaping (CoordinateResponse) -> Void) -> Void = {
         $1(CoordinateResponse(errorCode: .unsupportedVersion))
     }
+    /// Reads `_schemas`, if this broker leads it. The completion is called on this lane.
+    var readSchemas: (ReadSchemasRequest, @escaping (ReadSchemasResponse) -> Void) -> Void = {
+        $1(ReadSchemasResponse(errorCode: .unsupportedVersion))
+    }
     /// On the first lane. Any thread may call it.
     var droppedAuditLineCount: (() -> Int)?
 }

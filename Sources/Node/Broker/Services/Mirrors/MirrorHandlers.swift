@@ -142,7 +142,9 @@ private final class MirrorRequest {
     private func preview() throws(MirrorFailure) {
         guard order.operation == .create, let source else { return describe() }
         var status = ManageMirrorResponse.Status(name: target.name, state: MirrorState.following.rawValue)
-        for name in try order.definition(context.core.metadata).selection(in: source) {
+        let preview = try order.definition(context.core.metadata).preview(of: source, context.core.metadata)
+        status.notes = preview.notes
+        for name in preview.topics {
             let count = Int32(clamping: source.topics[name]?.partitionCount ?? 0)
             status.topics.append(
                 .init(

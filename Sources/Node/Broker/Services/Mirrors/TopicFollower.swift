@@ -138,7 +138,7 @@ final class TopicFollower {
         let resources = TopicPlan.topics(of: view, found).map {
             DescribeConfigsRequest.DescribeConfigsResource(
                 resourceType: ConfigurationResourceType.topic.rawValue, resourceName: $0,
-                configurationKeys: TopicPlan.followedSettings)
+                configurationKeys: TopicPlan.followedSettings(of: $0, view))
         }
         let groups = queues.sorted().filter(view.mirror.groupFilter.includes).map {
             DescribeConfigsRequest.DescribeConfigsResource(

@@ -15,7 +15,10 @@ final class SchemaService: LaneService {
     /// Only the first lane's instance is used, by all threads.
     let shared = SharedRegistry()
 
-    init(_ broker: BrokerLane) { self.broker = broker }
+    init(_ broker: BrokerLane) {
+        self.broker = broker
+        broker.hooks.readSchemas = { [unowned broker] in ReadSchemasHandler.read($0, on: broker, done: $1) }
+    }
 
     static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? {
         node.first.service(SchemaService.self).shared.metrics.withLock { $0 }

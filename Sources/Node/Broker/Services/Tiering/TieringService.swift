@@ -18,6 +18,7 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
     let reads: RemoteReads
     private unowned let broker: BrokerLane
     let describer: BucketDescriber
+    private let schemas: SchemaUploader
     private lazy var purger = FolderPurger(self)
     private var leaders: [TopicPartition: TieredLeader] = [:]
     /// One for each tiered replica of this lane.
@@ -50,6 +51,7 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         core = broker.core
         reads = RemoteReads(broker, storage)
         describer = BucketDescriber(broker.core, storage)
+        schemas = SchemaUploader(broker, storage)
         broker.hooks.bucket = self
         if broker.index == 0, storage.hasPassedCheck { ProvenStore(core.configuration).record() }
     }
@@ -97,6 +99,7 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         for verifier in verifiers.values { verifier.end() }
         verifiers = [:]
         describer.end()
+        schemas.end()
         waitingCommits.removeAll()
         reads.end()
     }
@@ -125,6 +128,7 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         describer.describeGroups(broker.service(GroupService.self))
         guard broker.index == 0 else { return }
         reads.trimCache()
+        schemas.tick()
         describer.describeTopics(isInCharge: isInCharge)
         guard isInCharge else { return }
         describer.writeHeartbeat()
@@ -140,7 +144,7 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
 
     func verifyBucket(then: @escaping () -> Void) {
         describer.verify(broker.service(GroupService.self), describesTopics: isInCharge) { [self] in
-            verifyPartitions(Array(verifiers.keys)[...], then: then)
+            schemas.verify { [self] in verifyPartitions(Array(verifiers.keys)[...], then: then) }
         }
     }
 
