@@ -56,6 +56,13 @@ def test_records_are_ordered_linked_and_exported_and_charts_are_read(system):
 
 
 @pytest.mark.seconds(10)
+def test_schemas_are_registered_and_compared_and_decode_records_behind_a_proxy(system):
+    broker = system.broker()
+    system.script("console_schemas.py", broker.address, system.folder)
+    assert broker.stop() == 0
+
+
+@pytest.mark.seconds(10)
 def test_a_queue_shows_what_holds_it_up_and_is_deleted(system):
     broker, key = system.broker(SMALL), "<b>key</b>"
     Queue(system, broker.address).with_each_state(key)

@@ -253,7 +253,7 @@ def decoding(browser):
         found = json.loads(decode("avro", data, json.dumps(AVRO)))
         assert found == order, found
     proto = b"\x08" + bytes([0xFF] * 8 + [0x7F]) + b"\x12\x02hi\x1a\x02\x01\x02\x20\x01\x2a\x05\x0a\x01k\x10\x05\x32\x02\x08\x01"
-    order = {"id": large, "note": "hi", "counts": [1, 2], "kind": "LARGE", "sizes": {"k": 5}, "inner": {"ok": True}}
+    order = {"id": str(large), "note": "hi", "counts": [1, 2], "kind": "LARGE", "sizes": {"k": 5}, "inner": {"ok": True}}
     for data in (proto, b"\0\0\0\0\x07\0" + proto):
         found = json.loads(decode("protobuf", data, PROTO))
         assert found == order, found

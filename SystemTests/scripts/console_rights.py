@@ -16,6 +16,7 @@ CHANGES = ("Create", "Delete", "Add", "Produce", "Change", "Reset", "Redrive", "
 STEPS = [
     (None, "groups", "There are no groups", []),
     (None, "queues", "There are no queues", []),
+    (None, "schemas", "There are no schemas", []),
     (None, "transactions", "There are no transactional", []),
     (None, "users", "needs the permission Describe", []),
     ("describe topic:orders", "topics/orders", "Partition 0", []),
@@ -25,6 +26,7 @@ STEPS = [
     ("describeconfigs topic:orders", "topics/orders/settings", "cleanup.policy", []),
     ("delete topic:orders", "topics/orders", "first order", ["Delete topic"]),
     ("write topic:jobs", "topics/jobs", "Partition 0", ["Produce record"]),
+    (None, "schemas", "Register schema", []),
     ("create topic:new", "topics", "orders", ["Create topic"]),
     ("describe group:readers", "groups/readers", "Committed offset", []),
     ("describe group:jobs", "queues/jobs", "In flight", []),
@@ -52,7 +54,8 @@ def main(address, dmq, *options):
         sign_in(person, "bob", "secret")
         person.sees("no topics that you may see", "lacks the permission")
         check_page(person, [])
-        assert texts(person, "#navigation > *") == ["Topics", "Consumer groups", "Queues", "Transactions"]
+        pages = ["Topics", "Consumer groups", "Queues", "Schemas", "Transactions"]
+        assert texts(person, "#navigation > *") == pages
         for right, page, text, buttons in STEPS:
             if right:
                 subprocess.run([dmq, "acl", "add", "bob", *right.split(), *options], check=True)

@@ -18,11 +18,12 @@ struct FetchedBatches {
     ///   - frame: what the answer was read from.
     ///   - begin: the offset that was asked for: records before it in its batch are passed over.
     ///   - end: records from this offset on are not read.
+    ///   - decoder: the one that the filter uses. Reading ends when it is exhausted.
     ///   - filter: selects records; the others are counted in `readCount` only.
     init(
         _ frame: BufferSlice, _ answer: FetchResponse.PartitionData, from begin: Offset,
         before end: Offset = Offset(Int64.max), limit: Int,
-        subject: String, filter isWanted: (Record) -> Bool = { _ in true }
+        subject: String, decoder: CallDecoder? = nil, filter isWanted: (Record) -> Bool = { _ in true }
     ) throws(RequestRefusal) {
         nextOffset = begin
         guard let range = answer.records?.range else { return }
@@ -42,7 +43,7 @@ struct FetchedBatches {
                     var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
                     while let view = try cursor.next() {
                         if view.offset < begin { continue }
-                        if records.count == limit { return }
+                        if records.count == limit || decoder?.isExhausted == true { return }
                         if view.offset >= end {
                             nextOffset = end
                             return

@@ -1,4 +1,5 @@
 internal import RecordFormat
+internal import SchemaFormat
 
 /// Selects records by text in their keys, values and headers, and by time.
 struct RecordFilter: Sendable {
@@ -21,10 +22,16 @@ struct RecordFilter: Sendable {
         self.lastTimestamp = lastTimestamp
     }
 
-    func matches(_ record: Record) -> Bool {
+    /// - Parameter decoded: gives the JSON of a part whose bytes do not contain the text.
+    func matches(_ record: Record, decoded: (RecordPart) -> [UInt8]? = { _ in nil }) -> Bool {
         if let lastTimestamp, record.timestamp.rawValue > lastTimestamp { return false }
-        if let key, !Self.contains(record.key, key) { return false }
-        if let value, !Self.contains(record.value, value) { return false }
+        guard hasHeader(record) else { return false }
+        if let key, !Self.contains(record.key, key), !Self.contains(decoded(.key), key) { return false }
+        guard let value else { return true }
+        return Self.contains(record.value, value) || Self.contains(decoded(.value), value)
+    }
+
+    private func hasHeader(_ record: Record) -> Bool {
         guard let header else { return true }
         return record.headers.contains {
             $0.name == header.name && (header.text.isEmpty || Self.contains($0.value, header.text))

@@ -8,9 +8,11 @@ enum RecordJSON {
     static let fields: [SchemaField] =
         [SchemaField("offset", .count), SchemaField("timestamp", .integer, "milliseconds since 1970")]
         + bytes("key") + bytes("value") + [SchemaField("headers", .list(.named("Header")))]
+        + DecodedPart.fields
 
     static let schemas: [(String, Schema)] = [
         ("Record", .object(fields)),
+        ("Decoded", DecodedPart.schema),
         ("Header", .object([SchemaField("key", .text)] + bytes("value"))),
         (
             "NewRecord",
@@ -36,11 +38,12 @@ enum RecordJSON {
 
     // MARK: Writing
 
-    static func write(_ record: Record, asBase64: Bool, _ json: inout JSONText) {
+    static func write(_ record: Record, decoded: [DecodedPart], asBase64: Bool, _ json: inout JSONText) {
         json.field("offset", record.offset.rawValue)
         json.field("timestamp", record.timestamp.rawValue)
         write("key", record.key, asBase64, &json)
         write("value", record.value, asBase64, &json)
+        for part in decoded { part.write(&json) }
         json.array("headers") { json in
             for header in record.headers {
                 json.object { json in
@@ -66,29 +69,32 @@ enum RecordJSON {
         fields + [
             SchemaField("keySize", .orNull(.count), "of the whole key, in bytes; null: there is none"),
             SchemaField("valueSize", .orNull(.count), "of the whole value, in bytes; null: there is none"),
-            SchemaField("isCut", .boolean, "whether the key, the value or a header is longer than here"),
+            SchemaField(
+                "isCut", .boolean, "whether the key, the value, their JSON or a header is longer than here"),
         ]
 
     /// A record whose fields are cut to a length.
     struct Preview {
         let record: Record
+        private let decoded: [DecodedPart]
         private let keySize: Int?
         private let valueSize: Int?
         private let isCut: Bool
 
-        init(_ whole: Record, byteCount: Int) {
+        init(_ whole: Record, decoded: [DecodedPart], byteCount: Int) {
             var short = whole
             short.key = cut(whole.key, byteCount)
             short.value = cut(whole.value, byteCount)
             short.headers = whole.headers.map { RecordHeader($0.name, cut($0.value, byteCount)) }
             record = short
+            self.decoded = decoded.map { $0.cut(to: byteCount) }
             keySize = whole.key?.count
             valueSize = whole.value?.count
-            isCut = short != whole
+            isCut = short != whole || decoded.contains { ($0.text?.count ?? 0) > byteCount }
         }
 
         func write(_ json: inout JSONText) {
-            RecordJSON.write(record, asBase64: false, &json)
+            RecordJSON.write(record, decoded: decoded, asBase64: false, &json)
             json.field("keySize", keySize)
             json.field("valueSize", valueSize)
             json.field("isCut", isCut)

@@ -10,7 +10,7 @@ struct WindowReader {
         let offset: Offset
         let timestamp: Int64
         /// Nil if the filter has rejected the record.
-        let match: RecordJSON.Preview?
+        let candidate: RecordMatcher.Candidate?
     }
 
     let partition: TopicPartition
@@ -43,12 +43,12 @@ struct WindowReader {
     var nextTimestamp: Int64? { entries.last?.timestamp }
 
     /// - Returns: nil for a record that does not match.
-    mutating func takeRecord() -> RecordJSON.Preview? { entries.removeLast().match }
+    mutating func takeRecord() -> RecordMatcher.Candidate? { entries.removeLast().candidate }
 
     /// Reads the next window. It may have no records, as after compaction.
     /// - Returns: the number of bytes that were fetched.
     mutating func readWindow(
-        fetchByteCount: Int32, _ call: Call, match: (Record) -> RecordJSON.Preview?
+        fetchByteCount: Int32, _ call: Call, select: (Record) -> RecordMatcher.Candidate?
     ) throws(RequestRefusal) -> Int {
         let length = min(windowLength, unread.end.rawValue - unread.start.rawValue)
         var begin = isBackward ? Offset(unread.end.rawValue - length) : unread.start
@@ -65,8 +65,10 @@ struct WindowReader {
                 subject: RecordEndpoints.subject(partition)
             ) { record in
                 found.append(
-                    Entry(offset: record.offset, timestamp: record.timestamp.rawValue, match: match(record)))
-                // Only the previews are kept.
+                    Entry(
+                        offset: record.offset, timestamp: record.timestamp.rawValue, candidate: select(record)
+                    ))
+                // Only the candidates are kept.
                 return false
             }
             // A fetch ends early at its size, or with a segment. An empty one means that no record follows.

@@ -30,11 +30,20 @@ static const unsigned char text_js[] = {
 static const unsigned char bytes_js[] = {
 #embed "Pages/bytes.js"
 };
-static const unsigned char avro_js[] = {
-#embed "Pages/avro.js"
+static const unsigned char pasted_js[] = {
+#embed "Pages/pasted.js"
 };
-static const unsigned char protobuf_js[] = {
-#embed "Pages/protobuf.js"
+static const unsigned char wire_js[] = {
+#embed "Pages/wire.js"
+};
+static const unsigned char schemas_js[] = {
+#embed "Pages/schemas.js"
+};
+static const unsigned char registration_js[] = {
+#embed "Pages/registration.js"
+};
+static const unsigned char comparison_js[] = {
+#embed "Pages/comparison.js"
 };
 static const unsigned char decoders_js[] = {
 #embed "Pages/decoders.js"
@@ -118,8 +127,11 @@ static const struct dmq_console_page pages[] = {
     PAGE("elements.js", elements_js),
     PAGE("text.js", text_js),
     PAGE("bytes.js", bytes_js),
-    PAGE("avro.js", avro_js),
-    PAGE("protobuf.js", protobuf_js),
+    PAGE("pasted.js", pasted_js),
+    PAGE("wire.js", wire_js),
+    PAGE("schemas.js", schemas_js),
+    PAGE("registration.js", registration_js),
+    PAGE("comparison.js", comparison_js),
     PAGE("decoders.js", decoders_js),
     PAGE("overview.js", overview_js),
     PAGE("tiers.js", tiers_js),

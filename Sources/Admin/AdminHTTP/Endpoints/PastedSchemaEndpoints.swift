@@ -61,7 +61,7 @@ enum PastedSchemaEndpoints {
         let body = try BodyReader(call.body, fields: schemaFields.map(\.name) + [input])
         let (schema, message) = (try parse(body), try body.textIfGiven("message"))
         guard let items = body.valueIfGiven(input)?.array, items.allSatisfy({ $0.text != nil }) else {
-            throw body.wrong(input, "a list of strings")
+            throw body.wrong(input, "is not a list of strings")
         }
         return HTTPAnswer.json { json in
             json.array("results") { json in
@@ -86,7 +86,9 @@ enum PastedSchemaEndpoints {
             try body.choiceIfGiven("schemaType", SchemaType.allCases.map { ($0.rawValue, $0) }) ?? .avro
         guard let listed = (body.valueIfGiven("references") ?? .array([])).array,
             listed.count <= SchemaLimits.referenceCount
-        else { throw body.wrong("references", "a list of at most \(SchemaLimits.referenceCount) objects") }
+        else {
+            throw body.wrong("references", "is not a list of at most \(SchemaLimits.referenceCount) objects")
+        }
         var references: [ReferencedSchema] = []
         for item in listed {
             let reference = try BodyReader(item, at: "a reference", fields: ["name", "schema"])

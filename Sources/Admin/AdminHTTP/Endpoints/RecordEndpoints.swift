@@ -22,6 +22,7 @@ enum RecordEndpoints {
         .query(
             "encoding", .choice(["auto", "base64"]), standard: "auto",
             "auto: as text what is UTF-8; base64: everything in base64"),
+        CallDecoder.parameter,
     ]
 
     static let all = [
@@ -150,8 +151,15 @@ enum RecordEndpoints {
         _ fetched: Fetched, of place: TopicPartition, from begin: Offset, _ call: Call
     ) throws(RequestRefusal) -> HTTPAnswer {
         let (found, frame) = fetched
+        let decoder = CallDecoder(call)
+        var decodedParts: [[DecodedPart]] = []
         let read = try FetchedBatches(
-            frame, found, from: begin, limit: Int(call.integer("limit")), subject: subject(place))
+            frame, found, from: begin, limit: Int(call.integer("limit")), subject: subject(place),
+            decoder: decoder
+        ) { record in
+            decodedParts.append(decoder?.decode(record) ?? [])
+            return true
+        }
         let asBase64 = call.text("encoding") == "base64"
         return HTTPAnswer.json { json in
             json.field("topic", place.topic)
@@ -160,8 +168,8 @@ enum RecordEndpoints {
             json.field("highWatermark", found.highWatermark.rawValue)
             json.field("nextOffset", read.nextOffset.rawValue)
             json.array("records") { json in
-                for record in read.records {
-                    json.object { RecordJSON.write(record, asBase64: asBase64, &$0) }
+                for (record, decoded) in zip(read.records, decodedParts) {
+                    json.object { RecordJSON.write(record, decoded: decoded, asBase64: asBase64, &$0) }
                 }
             }
         }

@@ -7,7 +7,7 @@ internal import TextFormats
 
 /// Search in the records of all partitions of a topic.
 enum SearchEndpoints {
-    private static let text = "text that it contains, which is searched for as UTF-8"
+    private static let text = "text that it contains, which is searched for as UTF-8, also in decoded JSON"
 
     static let all = [
         Endpoint(
@@ -39,6 +39,7 @@ enum SearchEndpoints {
                 .query(
                     "previewBytes", .integer(0...(1 << 20), .bytes), standard: "4096",
                     "longer keys, values and header values are cut to so many bytes"),
+                CallDecoder.parameter,
             ], answer: .json(.named("FoundRecords")), refusals: [404], run: search)
     ]
 
@@ -54,6 +55,9 @@ enum SearchEndpoints {
                 SchemaField(
                     "missingPartitions", .list(.count),
                     "were not searched, because they have no leader or it does not respond"),
+                SchemaField(
+                    "decodingProblem", .text, isOptional: true,
+                    "why a schema could not be fetched; its records were searched as bytes only"),
             ])
         ),
         (
@@ -153,9 +157,8 @@ enum SearchEndpoints {
     /// A search within one request.
     private struct Search {
         let call: Call
-        let filter: RecordFilter
+        let matcher: RecordMatcher
         let limit: Int
-        let previewByteCount: Int
         var places: [Place]
         var began: UInt64
         var found: [(partition: Int32, preview: RecordJSON.Preview)] = []
@@ -163,8 +166,9 @@ enum SearchEndpoints {
         var byteCount = 0
 
         var hasTime: Bool {
-            byteCount < totalByteCount
-                && call.server.timeSource.monotonicNanoseconds() - began < totalNanoseconds
+            let allowed: UInt64 = totalNanoseconds + (matcher.decoder?.futileNanoseconds ?? 0)
+            return byteCount < totalByteCount && !matcher.isExhausted
+                && call.server.timeSource.monotonicNanoseconds() - began < allowed
         }
 
         mutating func readInTurns() throws(RequestRefusal) {
@@ -178,9 +182,11 @@ enum SearchEndpoints {
                     ).waitHere()
                     let read = try FetchedBatches(
                         frame, answer, from: place.next, before: place.bound, limit: share,
-                        subject: RecordEndpoints.subject(place.partition), filter: filter.matches)
-                    for record in read.records {
-                        found.append((place.partition.partition, .init(record, byteCount: previewByteCount)))
+                        subject: RecordEndpoints.subject(place.partition), decoder: matcher.decoder
+                    ) { record in
+                        guard let match = matcher.match(record) else { return false }
+                        found.append((place.partition.partition, match))
+                        return true
                     }
                     readCount += read.readCount
                     byteCount += frame.bytes.byteCount
@@ -212,9 +218,10 @@ enum SearchEndpoints {
                 }
                 guard let index = Self.first(of: readers, by: precedes) else { break }
                 readCount += 1
-                if let match = readers[index].takeRecord() {
-                    found.append((readers[index].partition.partition, match))
-                }
+                guard let candidate = readers[index].takeRecord() else { continue }
+                try take(candidate, of: readers[index].partition)
+                if case .match = candidate { continue }
+                guard hasTime else { break }
             }
             found.sort {
                 precedes($0.preview.record.timestamp.rawValue, $1.preview.record.timestamp.rawValue)
@@ -223,6 +230,25 @@ enum SearchEndpoints {
                 places[index].next = reader.position
                 places[index].isDone = reader.isDone
             }
+        }
+
+        private mutating func take(_ candidate: RecordMatcher.Candidate, of partition: TopicPartition)
+            throws(RequestRefusal)
+        {
+            let match: RecordJSON.Preview?
+            switch candidate {
+            case .match(let preview): match = preview
+            case .undecoded(let record): match = matcher.match(record)
+            case .dropped(let offset):
+                let (answer, frame) = try RecordEndpoints.fetch(partition, from: offset, byteCount: 1, call)
+                    .waitHere()
+                byteCount += frame.bytes.byteCount
+                let read = try FetchedBatches(
+                    frame, answer, from: offset, before: offset + 1, limit: 1,
+                    subject: RecordEndpoints.subject(partition))
+                match = read.records.first.flatMap(matcher.match)
+            }
+            if let match { found.append((partition.partition, match)) }
         }
 
         private static func first(of readers: [WindowReader], by precedes: (Int64, Int64) -> Bool) -> Int? {
@@ -238,22 +264,16 @@ enum SearchEndpoints {
         private mutating func readWindow(_ reader: inout WindowReader) throws(RequestRefusal) {
             // Several windows of each partition fit into one request.
             let share = Int32(max(totalByteCount / 8 / places.count, leastFetchByteCount))
-            let fetched = try reader.readWindow(fetchByteCount: min(share, fetchByteCount), call) {
-                [filter, previewByteCount] record in
-                filter.matches(record) ? RecordJSON.Preview(record, byteCount: previewByteCount) : nil
-            }
+            let fetched = try reader.readWindow(
+                fetchByteCount: min(share, fetchByteCount), call, select: matcher.candidate)
             byteCount += fetched
         }
     }
 
     private static func search(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let filter = RecordFilter(
-            key: call.textIfGiven("key"), value: call.textIfGiven("value"),
-            header: call.textIfGiven("header"), lastTimestamp: call.integerIfGiven("until"))
         let (known, missing) = try Self.places(call)
         var search = Search(
-            call: call, filter: filter, limit: Int(call.integer("limit")),
-            previewByteCount: Int(call.integer("previewBytes")), places: known,
+            call: call, matcher: RecordMatcher(call), limit: Int(call.integer("limit")), places: known,
             began: call.server.timeSource.monotonicNanoseconds())
         if let order = call.textIfGiven("order") {
             try search.readMerged(isBackward: order == "newest")
@@ -273,6 +293,7 @@ enum SearchEndpoints {
             }
             json.field("readCount", search.readCount)
             json.field("isAtEnd", places.allSatisfy(\.isDone))
+            if let problem = search.matcher.decoder?.problem { json.field("decodingProblem", problem) }
             json.array("missingPartitions") { json in for number in missing { json.value(number) } }
             json.array("partitions") { json in
                 for place in places {

@@ -146,13 +146,15 @@ final class QueueReceiver {
 
     private var answer: HTTPAnswer {
         let asBase64 = call.text("encoding") == "base64"
+        let decoder = CallDecoder(call)
         return HTTPAnswer.json { json in
             json.field("lockMs", lockMilliseconds)
             json.objects("records", received) { one, json in
                 json.field("receipt", "\(one.receipt)")
                 json.field("deliveryCount", one.deliveryCount)
                 json.field("partition", one.receipt.delivery.partition.partition)
-                RecordJSON.write(one.record, asBase64: asBase64, &json)
+                let decoded = decoder?.decode(one.record) ?? []
+                RecordJSON.write(one.record, decoded: decoded, asBase64: asBase64, &json)
             }
         }
     }

@@ -12,6 +12,7 @@ import { overviewPage } from './overview.js';
 import { missingPermission, permissionsOn } from './permissions.js';
 import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
+import { schemasPage, subjectPage } from './schemas.js';
 import { scrubPage } from './scrub.js';
 import { topicPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
@@ -23,6 +24,7 @@ const pages = [
     { path: 'topics', name: 'Topics', key: 't', run: topicsPage, one: topicPage },
     { path: 'groups', name: 'Consumer groups', key: 'g', run: groupsPage, one: groupPage },
     { path: 'queues', name: 'Queues', key: 'e', run: queuesPage, one: queuePage },
+    { path: 'schemas', name: 'Schemas', key: 'c', run: schemasPage, one: subjectPage },
     { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
     { path: 'brokers', name: 'Brokers', key: 'b', needs: 'Describe', run: brokersPage, one: brokerPage,
         section: 'Cluster' },

@@ -1,8 +1,7 @@
 // Bytes of keys and values as text: JSON, hexadecimal, Avro and Protocol Buffers.
 
-import { decodeAvro } from './avro.js';
 import { textOfBytes } from './bytes.js';
-import { decodeProtobuf } from './protobuf.js';
+import { decodePasted } from './pasted.js';
 
 export const kinds = [['auto', 'Automatic'], ['text', 'Text'], ['json', 'JSON'], ['hex', 'Hexadecimal'],
     ['avro', 'Avro'], ['protobuf', 'Protobuf']];
@@ -11,8 +10,16 @@ export const needsSchema = (kind) => kind === 'avro' || kind === 'protobuf';
 export const bytesOfText = (text) => new TextEncoder().encode(text);
 export const bytesOfBase64 = (text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 
-// The text of bytes. Throws an error with words for people where they are not of the kind.
-export function decode(bytes, kind, schema = '') {
+// Resolves with the text of bytes of any kind. `header` is the record's header that names a schema.
+export async function decode(bytes, kind, schema = '', header = null) {
+    if (!needsSchema(kind)) return plainText(bytes, kind);
+    const [{ json, error }] = await decodePasted([{ bytes, header }], kind, schema);
+    if (error) throw new Error(error);
+    return indented(json);
+}
+
+// The text of bytes that need no schema. Throws an error with words for people where they are not of the kind.
+export function plainText(bytes, kind = 'auto') {
     switch (kind) {
     case 'hex': return hex(bytes);
     case 'json': {
@@ -20,8 +27,6 @@ export function decode(bytes, kind, schema = '') {
         if (text === null) throw new Error('These bytes are not text, so they are not JSON.');
         return indented(text);
     }
-    case 'avro': return written(decodeAvro(bytes, schema));
-    case 'protobuf': return written(decodeProtobuf(bytes, schema));
     default: {
         const text = textOfBytes(bytes);
         if (text === null) return hex(bytes);
@@ -43,7 +48,7 @@ export function hex(bytes) {
 }
 
 // JSON with line ends and indents. Numbers keep all their digits: their text is copied.
-function indented(text) {
+export function indented(text) {
     JSON.parse(text);
     const tokens = text.match(/"(?:[^"\\]+|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
     let [result, depth] = ['', 0];
@@ -60,26 +65,6 @@ function indented(text) {
         else result += token === ':' ? ': ' : token;
     });
     return result;
-}
-
-// Decoded values as text that looks like JSON; large integers keep their digits, bytes are hexadecimal.
-function written(value, indent = '') {
-    const more = indent + '  ';
-    if (value instanceof Uint8Array) {
-        return `"0x${[...value].map((byte) => byte.toString(16).padStart(2, '0')).join('')}"`;
-    }
-    if (typeof value === 'bigint' || typeof value === 'number') return String(value);
-    if (Array.isArray(value)) {
-        if (value.length === 0) return '[]';
-        return `[\n${value.map((item) => more + written(item, more)).join(',\n')}\n${indent}]`;
-    }
-    if (value !== null && typeof value === 'object') {
-        const fields = Object.entries(value);
-        if (fields.length === 0) return '{}';
-        const lines = fields.map(([key, item]) => `${more}${JSON.stringify(key)}: ${written(item, more)}`);
-        return `{\n${lines.join(',\n')}\n${indent}}`;
-    }
-    return JSON.stringify(value);
 }
 
 // The partition that Kafka's producers choose for a key: murmur2 of its bytes.

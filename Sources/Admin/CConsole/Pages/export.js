@@ -28,6 +28,8 @@ export function download(name, parts) {
 }
 
 // One line of JSON with the field names of the REST interface.
-export function recordLine({ partition, offset, timestamp, key, keyBase64, value, valueBase64, headers }) {
-    return `${JSON.stringify({ partition, offset, timestamp, key, keyBase64, value, valueBase64, headers })}\n`;
+export function recordLine(record) {
+    const names = ['partition', 'offset', 'timestamp', 'key', 'keyBase64', 'value', 'valueBase64', 'keyDecoded',
+        'valueDecoded', 'headers'];
+    return `${JSON.stringify(Object.fromEntries(names.map((name) => [name, record[name]])))}\n`;
 }

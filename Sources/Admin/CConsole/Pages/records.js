@@ -1,13 +1,16 @@
 // Records of a topic: search, live tail, decoding, and writing one.
 
 import { api, get, post, query } from './api.js';
-import { textOfBytes } from './bytes.js';
-import { bytesOfBase64, bytesOfText, decode, hex, kinds, needsSchema, partitionOfKey } from './decoders.js';
+import { hexOfBytes, textOfBytes } from './bytes.js';
+import { bytesOfBase64, bytesOfText, decode, hex, indented, kinds, needsSchema, partitionOfKey, plainText }
+    from './decoders.js';
 import { button, confirm, data, dialog, field, h, kept, note, options, refusal, say, show, table, time }
     from './elements.js';
 import { copy, download, recordLine } from './export.js';
 import { coloured } from './json.js';
 import { recordPath, topicPath } from './overview.js';
+import { pastedPreviews } from './pasted.js';
+import { schemaLink } from './schemas.js';
 import { bytes, count, isDate, perSecond, plural, time as localTime, zoneName } from './text.js';
 
 const pageSize = 50;
@@ -17,6 +20,8 @@ const tailSize = 200;
 const largestReach = 5000;
 // Longer text is shown when asked for.
 const longText = 20000;
+// The node parses a pasted schema, so it is sent only after a pause in typing.
+const typingMilliseconds = 300;
 
 const begins = [['latest', 'Newest first'], ['earliest', 'Oldest first'], ['offset', 'From offset'],
     ['time', 'From time']];
@@ -24,6 +29,11 @@ const idOf = (record) => `${record.partition}:${record.offset}`;
 
 const bytesOf = (record, name) => record[`${name}Base64`] != null
     ? bytesOfBase64(record[`${name}Base64`]) : record[name] == null ? null : bytesOfText(record[name]);
+
+function framedValue(record) {
+    const header = record.headers.findLast(({ key }) => key === '__value_schema_id');
+    return { bytes: bytesOf(record, 'value'), header: header && bytesOf(header, 'value') };
+}
 
 export function recordsTab(view, content, topic) {
     const storageKey = `dmq.decoding.${topic}`;
@@ -33,8 +43,9 @@ export function recordsTab(view, content, topic) {
     const wanted = given.offset && `${given.partition}:${given.offset}`;
     const state = {
         records: [], opened: new Map(), isTailing: false, isBusy: false, isAtEnd: false, readCount: 0, more: null,
-        rate: null, run: 0, missing: new Set(),
+        rate: null, run: 0, missing: new Set(), decodingProblem: null,
     };
+    let pasted = pastedPreviews(decoding, framedValue, draw);
 
     // MARK: Controls
 
@@ -74,8 +85,14 @@ export function recordsTab(view, content, topic) {
             : 'message Order { string id = 1; }   Without a schema fields have numbers.';
     };
     begin.onchange = showControls;
-    kind.onchange = schema.oninput = () => {
+    let typing = 0;
+    schema.oninput = () => {
+        clearTimeout(typing);
+        typing = setTimeout(kind.onchange, typingMilliseconds);
+    };
+    kind.onchange = () => {
         decoding = { kind: kind.value, schema: schema.value };
+        pasted = pastedPreviews(decoding, framedValue, draw);
         localStorage.setItem(storageKey, JSON.stringify(decoding));
         showControls();
         draw();
@@ -89,12 +106,13 @@ export function recordsTab(view, content, topic) {
     const read = async (parameters) => {
         const run = state.run;
         const answer = await view.get(api`/api/v1/storage/topics/${topic}/records`
-            + query({ partition: partition.value, ...filters(), limit: pageSize, ...parameters }));
+            + query({ partition: partition.value, ...filters(), limit: pageSize, decode: true, ...parameters }));
         // The records of a search that was stopped or replaced meanwhile must not reach the list.
         if (run !== state.run) throw new DOMException('The search has ended.', 'AbortError');
         // A search has gaps from then on; the live tail shows the present state.
         if (state.isTailing) state.missing.clear();
         for (const number of answer.missingPartitions) state.missing.add(number);
+        state.decodingProblem ??= answer.decodingProblem;
         return answer;
     };
     const places = (entries) => entries.map(([number, place]) => `${number}:${place}`).join(',');
@@ -136,6 +154,7 @@ export function recordsTab(view, content, topic) {
     function search() {
         if (state.isTailing) toggleTail(false);
         Object.assign(state, { records: [], isAtEnd: false, readCount: 0, rate: null, missing: new Set() });
+        state.decodingProblem = null;
         state.opened.clear();
         state.more = begin.value === 'latest' ? backward() : forward();
         return fill();
@@ -189,7 +208,7 @@ export function recordsTab(view, content, topic) {
         state.isBusy = false;
         tail.setAttribute('aria-pressed', String(isOn));
         if (isOn) {
-            Object.assign(state, { records: [], isAtEnd: true, readCount: 0, rate: null });
+            Object.assign(state, { records: [], isAtEnd: true, readCount: 0, rate: null, decodingProblem: null });
             state.opened.clear();
             ends = null;
             follow();
@@ -233,7 +252,10 @@ export function recordsTab(view, content, topic) {
         show(gaps, missing.length > 0 && h('ul.notes', note('warning',
             `${missing.length === 1 ? 'Partition' : 'Partitions'} ${missing.join(', ')} could not be read: `
                 + 'there is no leader, or it does not respond.',
-            'Records may be missing from this list. Search again when the brokers are back.')));
+            'Records may be missing from this list. Search again when the brokers are back.')),
+        state.decodingProblem && h('ul.notes',
+            note('warning', 'Some records are shown and searched as bytes only.', data(state.decodingProblem))));
+        if (needsSchema(decoding.kind)) pasted.request(records.filter((record) => record.valueSize != null && !record.isCut));
         if (records.length === 0) {
             return show(list, h('div.sheet', h('p.empty', state.isBusy ? 'Reading …' : state.isTailing
                 ? 'Waiting for new records.' : missing.length > 0 ? 'Nothing found in the other partitions.' : hasFilter()
@@ -267,15 +289,10 @@ export function recordsTab(view, content, topic) {
         const content = bytesOf(record, name);
         if (!content) return h('span.quiet', name === 'value' ? 'null (tombstone)' : 'null');
         const shown = name === 'key' ? 'auto' : decoding.kind;
-        let text;
-        try {
-            text = shown === 'auto' || shown === 'text' || shown === 'json' || record.isCut
-                ? textOfBytes(content) ?? compactHex(content)
-                : shown === 'hex' ? compactHex(content)
-                    : decode(content, shown, decoding.schema).replace(/\s+/g, ' ');
-        } catch (error) {
-            return h('span.invalid', error.message);
-        }
+        const own = needsSchema(shown) && !record.isCut ? pasted.get(record) ?? { json: '…' } : {};
+        const json = own.json ?? registeredJSON(record, name, shown);
+        if (own.error && !json) return data(own.error, 'span.invalid');
+        const text = json ?? (shown === 'hex' ? null : textOfBytes(content)) ?? compactHex(content);
         return h('bdi.line.mono', coloured(text.slice(0, 300).replace(/[\n\t]/g, ' ')));
     }
 
@@ -283,7 +300,7 @@ export function recordsTab(view, content, topic) {
     async function complete(record) {
         if (!record.isCut) return record;
         const answer = await view.get(api`/api/v1/storage/topics/${topic}/partitions/${record.partition}`
-            + query({ offset: record.offset, limit: 1 }));
+            + query({ offset: record.offset, limit: 1, decode: true }));
         const whole = answer.records.find((found) => found.offset === record.offset);
         if (!whole) throw new Error(`Record ${idOf(record)} was deleted meanwhile.`);
         return { ...whole, partition: record.partition };
@@ -309,7 +326,8 @@ export function recordsTab(view, content, topic) {
         draw();
         try {
             const whole = await complete(record);
-            state.opened.set(id, details(topic, whole, decoding, exportButtons(topic, whole)));
+            const opened = await details(whole, decoding, exportButtons(topic, whole));
+            if (state.opened.has(id)) state.opened.set(id, opened);
         } catch (error) {
             state.opened.set(id, h('div.record', refusal(error)));
         }
@@ -327,8 +345,10 @@ export function recordsTab(view, content, topic) {
     }).catch((error) => { if (error.name !== 'AbortError') show(list, refusal(error)); });
 }
 
-const compactHex = (content) => '0x' + [...content.subarray(0, 64)]
-    .map((byte) => byte.toString(16).padStart(2, '0')).join('') + (content.length > 64 ? '…' : '');
+const compactHex = (content) => hexOfBytes(content.subarray(0, 64)) + (content.length > 64 ? '…' : '');
+
+// What the node has decoded by the record's own schema, unless the user has asked for the bytes.
+const registeredJSON = (record, name, kind) => kind === 'text' || kind === 'hex' ? null : record[`${name}Decoded`]?.json;
 
 // MARK: One record
 
@@ -343,19 +363,32 @@ function longBlock(text) {
     return [block, button];
 }
 
-function decoded(content, decoding) {
-    if (content === null) return h('p.quiet', 'null');
+const plainBlock = (content) => content === null ? h('p.quiet', 'null') : longBlock(plainText(content));
+
+// The key or the value under a heading. A pasted schema comes first, then the registered one.
+async function part(record, name, title, { kind, schema }) {
+    const [content, named] = [bytesOf(record, name), record[`${name}Decoded`]];
+    if (content === null) return [h('h3', title), plainBlock(content)];
+    const json = registeredJSON(record, name, kind);
+    const registered = () => [h('h3', `${title} · `, schemaLink(named)), longBlock(indented(json))];
+    if (json && !needsSchema(kind)) return registered();
     try {
-        return longBlock(decode(content, decoding.kind, decoding.schema));
+        const { header } = framedValue(record);
+        // Decoding leaves out the fields that a pasted schema lacks.
+        const numbered = kind === 'protobuf' && schema.trim() !== '' && await decode(content, kind, '', header).catch(() => null);
+        return [h('h3', title), longBlock(await decode(content, kind, schema, header)),
+            numbered && h('details', h('summary', 'All fields by number'), longBlock(numbered)),
+            kind === 'auto' && named?.error && h('p.quiet', 'Not decoded: ', data(named.error))];
     } catch (error) {
-        return [h('ul.notes', note('warning', data(error.message), 'Choose another format or schema.')),
-            longBlock(hex(content.subarray(0, 4096)))];
+        const warning = h('ul.notes', note('warning', data(error.message), 'Choose another format or schema.'));
+        return json ? [warning, registered()] : [h('h3', title), warning, longBlock(hex(content.subarray(0, 4096)))];
     }
 }
 
 function exportButtons(topic, record) {
-    const { partition, offset, value, valueBase64 } = record;
+    const { partition, offset, value, valueBase64, valueDecoded } = record;
     return h('div.actions',
+        valueDecoded?.json && button('Copy JSON', () => copy(valueDecoded.json)),
         (value ?? valueBase64) != null && [
             button(value != null ? 'Copy value' : 'Copy as base64', () => copy(value ?? valueBase64)),
             button('Download value', () => download(`${topic}-${partition}-${offset}.bin`, [bytesOf(record, 'value')]))],
@@ -363,18 +396,18 @@ function exportButtons(topic, record) {
         button('Copy link', () => copy(new URL(recordPath(topic, partition, offset), location.href).href)));
 }
 
-function details(topic, record, decoding, actions) {
+async function details(record, decoding, actions) {
     const value = bytesOf(record, 'value');
     return h('div.record',
         h('div.title', h('p.quiet', `Partition ${record.partition}, offset ${count(record.offset)}, `,
             isDate(record.timestamp) && [h('code', new Date(record.timestamp).toISOString()), ', '],
             `value of ${bytes(value?.length ?? 0)}`), actions),
-        h('div', h('h3', 'Key'), decoded(bytesOf(record, 'key'), { kind: 'auto' })),
+        h('div', await part(record, 'key', 'Key', { kind: 'auto' })),
         record.headers.length > 0 && h('div', h('h3', 'Headers'), table([
             { name: 'Name', cell: (header) => data(header.key) },
-            { name: 'Value', className: 'bare', cell: (header) => decoded(bytesOf(header, 'value'), { kind: 'auto' }) },
+            { name: 'Value', className: 'bare', cell: (header) => plainBlock(bytesOf(header, 'value')) },
         ], record.headers, { label: 'Headers' })),
-        h('div.payload', h('h3', 'Value'), decoded(value, decoding)));
+        h('div.payload', await part(record, 'value', 'Value', decoding)));
 }
 
 // MARK: Writing
@@ -411,7 +444,7 @@ export function produce(topic, partitionCount) {
                         h('p', `Appends one record to partition ${chosen} of `, data(topic),
                             end === 0 ? ', as its first one' : `, after offset ${count(end - 1)}`,
                             '. All groups that read the topic get it. It cannot be taken back.'),
-                        details(topic, { ...record, partition: chosen, offset: end,
+                        await details({ ...record, partition: chosen, offset: end,
                             timestamp: Date.now() }, { kind: 'auto' }));
                 },
                 run: () => post(path, record),
