@@ -3,9 +3,11 @@
 import contextlib
 import http.client
 import json
-from typing import Any
+from typing import Any, Protocol
 
-from mirror_sites import Site
+
+class Site(Protocol):
+    address: str
 
 
 def call(site: Site, path: str, body: object = None) -> Any:
