@@ -68,7 +68,7 @@ func tests(
 
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-    "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat",
+    "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas",
     "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
 ]
@@ -355,6 +355,7 @@ let package = Package(
         tests(
             "RemoteLogTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog", "SimulationKit"]),
+        tests("SchemasTests", ["Base", "TextFormats", "RecordFormat", "SchemaFormat", "Schemas"]),
         tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
         tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(
@@ -397,6 +398,7 @@ let package = Package(
                 "ObjectStore", "RemoteLog",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
                 "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules", "Queues",
+                "TextFormats",
             ]),
         tests(
             "SimulationTests",

@@ -48,7 +48,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .describeClientQuotas, .describeQuorum, .describeCluster, .describeProducers, .describeTransactions,
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
-        .envelope, .reportLoad, .readReplica,
+        .envelope, .reportLoad, .readReplica, .readSchemas,
         // Without damage. SystemTests/test_damage.py kills a node that has given records up.
         .scrub,
         // Without a second cluster. Its commits are those of OffsetCommit.
@@ -95,6 +95,15 @@ extension AcknowledgedOperation {
 
     private static let records = [
         produce(survivors: 1),
+        AcknowledgedOperation(.schemaRegistry) { context in
+            let response = try context.client.ask(SampleRequests.registration, version: 0)
+            try acknowledged(response.status == 200 ? .none : .unknownServerError)
+            return expecting(200) {
+                try $0.client.ask(
+                    SchemaRegistryRequest(method: "GET", path: ["schemas", "ids", "1"]), version: 0
+                ).status
+            }
+        },
         AcknowledgedOperation(.deleteRecords) { context in
             _ = try context.client.produce("events", TestBatches.batch(count: 3))
         } perform: { context in

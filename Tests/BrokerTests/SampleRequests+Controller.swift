@@ -4,6 +4,10 @@ import RecordFormat
 @testable import Broker
 
 extension SampleRequests {
+    static let registration = SchemaRegistryRequest(
+        method: "POST", path: ["subjects", "events-value", "versions"],
+        body: Array(#"{"schema":"\"int\""}"#.utf8))
+
     /// Those that change what the cluster is, all of them about what is not there.
     func controller(_ visitor: some RequestVisitor) throws {
         let disk = DirectoryID(UniqueID(high: 6, low: 7))
@@ -33,6 +37,8 @@ extension SampleRequests {
             ScrubRequest(operation: ScrubOperation.start.rawValue, includesPeers: true)
         }
         try visitAll(visitor) { _ in ReadReplicaRequest(topicID: topicID) }
+        try visitAll(visitor) { _ in Self.registration }
+        try visitAll(visitor) { _ in ReadSchemasRequest(topicID: topicID) }
         try visitAll(visitor) { _ in
             AlterPartitionRequest(brokerID: 7, topics: [.init(topicID: topicID, partitions: [.init()])])
         }

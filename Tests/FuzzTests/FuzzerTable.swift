@@ -2,6 +2,7 @@
 let allFuzzers: [Fuzzer] =
     commandLineFuzzers + producerFuzzers + recordFuzzers + formatFuzzers + messageFuzzers + settingsFuzzers
     + storeFuzzers + bucketFuzzers + mirrorFuzzers + protobufFuzzers + jsonSchemaFuzzers + avroFuzzers
+    + registryFuzzers
     + metadataFuzzers + securityFuzzers + keystoreFuzzers + telemetryFuzzers + journalFuzzers
 
 /// Fuzzers with a fault, to show that the harness and libFuzzer catch each kind. Not among `allFuzzers`.

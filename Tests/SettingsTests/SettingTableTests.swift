@@ -9,7 +9,7 @@ struct SettingTableTests {
     @Test("every default is Kafka's, or listed as different with a reason")
     func defaults() {
         func compare(_ settings: [SettingDescriptor], _ kafka: [String: String?]) {
-            for setting in settings where !setting.name.hasPrefix("dmq.") {
+            for setting in settings where !["dmq.", "confluent."].contains(where: setting.name.hasPrefix) {
                 guard let expected = kafka[setting.name] else {
                     Issue.record("Kafka's default of \(setting.name) is not in the list")
                     continue
@@ -86,6 +86,8 @@ struct SettingTableTests {
             let setting = known[Int.random(in: 0..<known.count, using: &generator)]
             let wrong = misspelt(setting.name, &generator)
             if SettingTable.descriptor(wrong, setting.scope) != nil { continue }
+            // Unknown keys of Confluent's are ignored.
+            if wrong.hasPrefix("confluent.") { continue }
             tried += 1
             let error = #expect(throws: SettingError.self) {
                 _ = try SettingTable.meaning(of: wrong, value: "1", setting.scope)

@@ -232,6 +232,9 @@ let moduleRules: [ModuleRule] = [
         "RemoteLogTests", level: testLevel,
         ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog", "SimulationKit"],
         system: testing),
+    ModuleRule(
+        "SchemasTests", level: testLevel, ["Base", "TextFormats", "RecordFormat", "SchemaFormat", "Schemas"],
+        system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
     ModuleRule(
         "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],
@@ -280,6 +283,7 @@ let moduleRules: [ModuleRule] = [
             "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
             "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules", "Queues",
+            "TextFormats",
         ], system: testing),
     ModuleRule(
         "SimulationTests", level: testLevel,
@@ -294,7 +298,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-            "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat",
+            "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas",
             "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
         ],

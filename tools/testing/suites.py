@@ -51,6 +51,7 @@ _SPECIAL = [
     Suite("BaseTests", uses_libraries=False),
     Suite("FuzzTests", has_threads=False),
     Suite("ProtobufFormatTests", uses_libraries=False, has_threads=False),
+    Suite("SchemasTests", has_threads=False),
     Suite("AvroFormatTests", uses_libraries=False, has_threads=False),
     TIDY,
 ]

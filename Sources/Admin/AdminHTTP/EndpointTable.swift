@@ -116,6 +116,7 @@ extension AdminServer {
     /// The answer to the liveness probe, which needs neither the node nor another thread; nil for other
     /// requests.
     func immediateAnswer(_ request: HTTPRequest) -> HTTPAnswer? {
+        if let root = RegistryEndpoint.answerAtRoot(request) { return root }
         let isProbe = request.method == "GET" && request.path == HealthEndpoints.livenessPath
         return isProbe && request.query.isEmpty ? HealthEndpoints.liveness : nil
     }

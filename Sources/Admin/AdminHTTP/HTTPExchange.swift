@@ -42,7 +42,8 @@ final class HTTPExchange: @unchecked Sendable {
             forwardedHost: Self.header("X-Forwarded-Host", call),
             forwardedPrefix: Self.header("X-Forwarded-Prefix", call))
         host = Self.header("Host", call)
-        authorization = Self.header("Authorization", call)
+        // Some clients send an empty user and password when they have none.
+        authorization = Self.header("Authorization", call).flatMap { $0 == "Basic Og==" ? nil : $0 }
         isFromConsole = Self.header("X-Requested-With", call) == "dmq-console"
         acceptedTypes = Self.header("Accept", call)
         acceptedEncodings = Self.header("Accept-Encoding", call)

@@ -4,6 +4,7 @@ internal import ProtobufFormat
 public import SchemaFormat
 
 extension SchemaType {
+    /// Parses a schema of this format, within `SchemaLimits`.
     public func parse(_ text: String, references: [ReferencedSchema]) throws(SchemaError) -> any ParsedSchema
     {
         guard text.utf8.count <= SchemaLimits.textByteCount else {

@@ -4,7 +4,7 @@ public enum SchemaTopic {
     public static let name = "_schemas"
     public static let partition = TopicPartition(topic: name, partition: 0)
 
-    /// The topic setting that says who writes it.
+    /// The topic setting that names its writer.
     public static let writerSetting = "dmq.schema.registry.writer"
     public static let ownWriter = "broker"
 

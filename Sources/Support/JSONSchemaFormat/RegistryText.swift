@@ -1,52 +1,13 @@
+internal import SchemaFormat
 internal import TextFormats
 
 /// A schema as Confluent's registry prints it. GUIDs are hashes of this text, so numbers and escapes must
 /// be spelled as Java spells them.
 struct RegistryText {
-    private(set) var text = ""
+    let text: String
 
-    init(_ json: OrderedJSON) { append(json) }
-
-    private mutating func append(_ json: OrderedJSON) {
-        switch json {
-        case .null, .bool: text += json.printed
-        case .number(let written): text += DecimalDigits(written).map(Self.spelling) ?? written
-        case .text(let value): appendQuoted(value)
-        case .array(let values):
-            text += "["
-            for (index, value) in values.enumerated() {
-                if index > 0 { text += "," }
-                append(value)
-            }
-            text += "]"
-        case .object(let fields):
-            text += "{"
-            for (index, field) in fields.enumerated() {
-                if index > 0 { text += "," }
-                appendQuoted(field.key)
-                text += ":"
-                append(field.value)
-            }
-            text += "}"
-        }
-    }
-
-    private mutating func appendQuoted(_ value: String) {
-        text += "\""
-        for scalar in value.unicodeScalars {
-            switch scalar {
-            case "\"", "\\": text += "\\\(scalar)"
-            case "\u{8}": text += "\\b"
-            case "\t": text += "\\t"
-            case "\n": text += "\\n"
-            case "\u{C}": text += "\\f"
-            case "\r": text += "\\r"
-            case ..<" ":
-                text += "\\u" + String(0x10000 + scalar.value, radix: 16, uppercase: true).dropFirst()
-            default: text.unicodeScalars.append(scalar)
-            }
-        }
-        text += "\""
+    init(_ json: OrderedJSON) {
+        text = JacksonPrinter { DecimalDigits($0).map(Self.spelling) ?? $0 }.text(json)
     }
 
     /// The form of Java's `BigDecimal`: `1.50` stays, `1e3` becomes `1E+3`, and `0.0000001` becomes `1E-7`.

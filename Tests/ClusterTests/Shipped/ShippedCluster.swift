@@ -12,7 +12,7 @@ import SimulationKit
 /// The usual clients and checks have their own topics. Actions that change what a topic is, or that give
 /// records up, are done to the topic of `TaskLedger`, which has the drawn features too.
 final class ShippedCluster {
-    enum Feature: CaseIterable { case transactions, compaction, queues, tiering, mirror }
+    enum Feature: CaseIterable { case transactions, compaction, queues, tiering, mirror, schemas }
 
     enum Action: CaseIterable {
         case addPartitions, recreateTopic, trimTopic, changeSettings, reassign, drainBroker, replaceBroker
@@ -29,6 +29,7 @@ final class ShippedCluster {
     private let mirrored: MirroredClusters?
     private let site: ClusterSite
     private let ledger: TaskLedger
+    private let schemas: SchemaHistory?
 
     /// Faults that destroy data have simulations of their own: their plans protect only the usual topics.
     private static let faults: [ClusterFault] = [
@@ -57,10 +58,12 @@ final class ShippedCluster {
         "share.coordinator.snapshot.update.records.per.snapshot": "20", "default.replication.factor": "3",
     ]
 
-    init(seed: UInt64) throws {
+    /// - Parameter mayHaveSchemas: false replays a seed that has found a fault without them.
+    init(seed: UInt64, mayHaveSchemas: Bool = true) throws {
         var random = SeededGenerator(seed: seed ^ 0x5419)
         let features = Feature.allCases.filter {
-            random.chance($0 == .queues ? 4 : $0 == .mirror ? 2 : 3, in: 6)
+            if $0 == .schemas { return mayHaveSchemas && seed % 4 >= 2 }
+            return random.chance($0 == .queues ? 4 : $0 == .mirror ? 2 : 3, in: 6)
         }
         var faults = Self.faults.filter { _ in random.chance(1, in: 2) }
         if features.contains(.compaction) { faults.append(.deleteKeys) }
@@ -68,6 +71,7 @@ final class ShippedCluster {
         let client = try SimulatedClient(150, simulation)
         self.simulation = simulation
         self.features = features
+        schemas = features.contains(.schemas) ? SchemaHistory(simulation) : nil
         balanced = BalancedCluster(simulation, [:])
         tiered = features.contains(.tiering) ? TieredCluster(simulation) : nil
         mirrored = features.contains(.mirror) ? MirroredClusters(simulation, client: client) : nil
@@ -84,11 +88,13 @@ final class ShippedCluster {
         simulation.settingChanges.merge(Self.intervals) { $1 }
         for name in Self.defaultSettings { simulation.settingChanges.updateValue(nil, forKey: name) }
         simulation.operate = { [unowned self] in try operate() }
-        guard features.contains(.queues) else { return }
-        simulation.makeMoreClients = { [unowned simulation] in
+        simulation.makeMoreClients = { [unowned simulation, schemas] in
+            let writers = try schemas.map { [try SchemaWriter(160, simulation, $0)] } ?? []
+            guard features.contains(.queues) else { return writers }
             let history = QueueHistory(simulation)
-            return try [QueueOwner(140, simulation, history)]
-                + [141, 142].map { try QueueWorker($0, simulation, history) }
+            let owner: SimulatedClient = try QueueOwner(140, simulation, history)
+            let workers: [SimulatedClient] = try [141, 142].map { try QueueWorker($0, simulation, history) }
+            return [owner] + workers + writers
         }
     }
 
@@ -115,6 +121,11 @@ final class ShippedCluster {
             client.slowness = client is QueueWorker ? 3 : 10
         }
         try ledger.begin(at: site)
+        if schemas != nil {
+            try site.set(
+                ["confluent.value.schema.validation": "true", "dmq.schema.validation.action": "count"],
+                of: ClusterSimulation.topic)
+        }
         if let copy { try copy.order(copy.request(.create, from: site)) }
         let actions = OperatorActions(site: site, copy: copy, ledger: ledger, balanced: balanced)
         let drawn = Action.allCases.filter { $0 != .promote && $0 != .reverse }.shuffled(
@@ -130,6 +141,7 @@ final class ShippedCluster {
     }
 
     private func finish() throws {
+        try schemas?.check(at: site)
         guard let mirrored, let copy else { return try ledger.check(at: site) }
         try promoteTasks(copy)
         var ends = try mirrored.promote(mirrored.second, from: mirrored.first)

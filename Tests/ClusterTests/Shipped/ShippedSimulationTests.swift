@@ -9,7 +9,9 @@ struct ShippedSimulationTests {
     /// They have found a cut queue with evicted segments, two reads from the disk on a lane, and a replica
     /// of a trimmed and compacted log that never caught up.
     @Test("Seeds that have found faults", arguments: [126, 155, 185, 41656] as [UInt64])
-    func knownSeeds(_ seed: UInt64) throws { #expect(try ShippedCluster(seed: seed).run() == nil) }
+    func knownSeeds(_ seed: UInt64) throws {
+        #expect(try ShippedCluster(seed: seed, mayHaveSchemas: false).run() == nil)
+    }
 
     @Test("All features keep their promises beside faults and an operator")
     func featuresAndActions() throws {

@@ -19,6 +19,14 @@ enum RegistryEndpoint {
         return endpoint
     }
 
+    /// Clients check with this request whether a registry is there.
+    static func answerAtRoot(_ request: HTTPRequest) -> HTTPAnswer? {
+        guard request.method == "GET", request.path == "/",
+            request.acceptedTypes?.hasPrefix(contentType) == true
+        else { return nil }
+        return HTTPAnswer(status: 200, contentType: contentType, body: Array("{}".utf8))
+    }
+
     private static func pass(_ call: Call, _ parts: [String]) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         var request = SchemaRegistryRequest(method: call.request.method, path: parts, body: call.body)
         for (name, encoded) in call.request.query {

@@ -1,6 +1,7 @@
 internal import Base
 public import ClusterMetadata
 internal import KafkaProtocol
+internal import RecordFormat
 
 /// An operation on one setting in IncrementalAlterConfigs. Raw values are those of the protocol (KIP-339).
 public enum ConfigurationOperation: Int8, Hashable, Sendable, CaseIterable {
@@ -147,7 +148,10 @@ public struct AlterConfigurations: ControllerCommand {
     ) throws(CommandRefusal) -> Decision<[ConfigurationOutcome]> {
         let plans = resources.map { ($0.resource, $0.settings) }
         return try ConfigurationPlan.decide(plans, image, context, validateOnly) {
-            (resource, settings, _) throws(CommandRefusal) in
+            (resource, given, current) throws(CommandRefusal) in
+            // A tool that sets one value must not remove those that protect the schemas.
+            let isKept = resource == .topic(SchemaTopic.name) && image.ownsSchemaTopic
+            let settings = isKept ? given.merging(current.mapValues { $0 }) { new, _ in new } : given
             var result: [String: String] = [:]
             for (name, value) in settings.sorted(by: { $0.key < $1.key }) {
                 guard let value else {

@@ -25,9 +25,10 @@ public struct RegistryCall: Sendable {
         }
         self.parameters = parameters
         self.body = body
-        let path =
+        var path =
             path.count > 2 && path[0] == "contexts" && [".", ":.:"].contains(path[1])
             ? Array(path[2...]) : path
+        if path == ["config", ":.:"] || path == ["mode", ":.:"] { path.removeLast() }
         route = try RegistryRoute.find(method, path)
         for (pattern, part) in zip(route.parts, path) {
             if pattern == "{subject}" { subject = try SubjectName.checked(part) }
@@ -39,7 +40,7 @@ public struct RegistryCall: Sendable {
     public var hasLastingAnswer: Bool { route.isLasting && item != "latest" && item != "-1" }
 
     /// Whether answering may mean parsing and comparing many schemas.
-    public var isExpensive: Bool { !body.isEmpty }
+    public var isExpensive: Bool { !body.isEmpty || !values("format").isEmpty || route.parts == ["schemas"] }
 
     func values(_ name: String) -> [String] { parameters.filter { $0.name == name }.map(\.value) }
 
@@ -68,7 +69,8 @@ public struct RegistryCall: Sendable {
         if let number = Int32(item), number > 0 { return number }
         throw RegistryError(
             .invalidVersion,
-            "The specified version \(quotedText(item)) is not a valid version id. Use a number from 1, or latest."
+            "The specified version \(quotedText(item)) is not a valid version id. "
+                + "Use a number from 1, or latest."
         )
     }
 

@@ -71,6 +71,7 @@ public struct RegistryResponse: Sendable {
         self.body = body
     }
 
+    /// An error in the form that clients of the registry read.
     public static func failure(status: Int, code: Int, _ message: String) -> RegistryResponse {
         var response = object { json in
             json.field("error_code", code)

@@ -4,11 +4,11 @@ internal import SchemaFormat
 
 /// What a caller may do with subjects. Kafka's ACLs know no subjects, so those of topics decide:
 /// `orders-key` and `orders-value` follow the topic `orders`, and any other subject follows the topic of its
-/// own name. A permission on `_schemas` covers all subjects, and the global settings.
+/// own name. Global settings and imports follow `_schemas`.
 public struct SubjectAccess: Sendable {
     /// The operations on a topic, by their names in ACLs.
     public enum Permission: String, Sendable {
-        case describe = "Describe", read = "Read", write = "Write", delete = "Delete"
+        case describe = "Describe", write = "Write", delete = "Delete"
         case alterConfigurations = "AlterConfigs"
     }
 
@@ -30,18 +30,19 @@ public struct SubjectAccess: Sendable {
     }
 
     func allows(_ permission: Permission, _ subject: String?) -> Bool {
-        // Only those who can read the records of `_schemas` see all schemas through it.
-        allowsOnTopic(permission == .describe ? .read : permission, SchemaTopic.name)
-            || allowsOnTopic(permission, Self.topic(of: subject))
+        allowsOnTopic(permission, Self.topic(of: subject))
     }
 
     func require(_ permission: Permission, _ subject: String?) throws(RegistryError) {
         if allows(permission, subject) { return }
-        throw denial(
-            permission, Self.topic(of: subject), for: subject.map { "the subject '\($0)'" } ?? "this")
+        let (topic, purpose) = (Self.topic(of: subject), subject.map { " for the subject '\($0)'" } ?? "")
+        var error = RegistryError(
+            .denied, "\(user) needs the permission \(permission.rawValue) on the topic '\(topic)'\(purpose).")
+        error.denial = (permission, topic)
+        throw error
     }
 
-    /// Whoever may see a schema may also see those that it refers to, or could not decode its records.
+    /// A reader of a schema may also see its references, which decoding needs.
     func maySee(anyOf versions: Set<VersionKey>, in state: RegistryState) -> Bool {
         var (seen, open) = (versions, versions)
         while !open.isEmpty {
@@ -54,14 +55,9 @@ public struct SubjectAccess: Sendable {
 
     /// The denial names none of the schema's subjects, which the caller may not know.
     func denial(of id: SchemaID) -> RegistryError {
-        denial(.read, SchemaTopic.name, for: "schema \(id), or Describe for one of the schema's subjects")
-    }
-
-    private func denial(_ permission: Permission, _ topic: String, for purpose: String) -> RegistryError {
         var error = RegistryError(
-            .denied,
-            "\(user) needs the permission \(permission.rawValue) on the topic '\(topic)' for \(purpose).")
-        error.denial = (permission, topic)
+            .denied, "\(user) needs the permission Describe for a subject of schema \(id).")
+        error.denial = (.describe, SchemaTopic.name)
         return error
     }
 }

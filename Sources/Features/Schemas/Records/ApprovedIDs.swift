@@ -8,6 +8,7 @@ public struct ApprovedIDs: Sendable {
 
     public init() {}
 
+    /// Adds the IDs that a later validation has approved.
     public mutating func formUnion(_ other: ApprovedIDs) {
         keys.formUnion(other.keys)
         values.formUnion(other.values)

@@ -8,8 +8,8 @@ public struct BatchValidation: Sendable {
     /// The first of the records that violate the rule, and the reason for the very first.
     public private(set) var recordIndexes: [Int32] = []
     public private(set) var reason: String?
-    /// Whether a newer state of the registry could accept a record that this one has refused.
-    public private(set) var dependsOnState = false
+    /// The violations that another state of the registry could accept.
+    public private(set) var missCount = 0
     public private(set) var approved = ApprovedIDs()
 
     /// A response names no more records.
@@ -39,7 +39,7 @@ public struct BatchValidation: Sendable {
         } catch {
             addViolation(index, "it cannot be read: \(error)")
         }
-        dependsOnState = keys?.hasMissed == true || values?.hasMissed == true
+        missCount = (keys?.missCount ?? 0) + (values?.missCount ?? 0)
         (approved.keys, approved.values) = (keys?.approved ?? [], values?.approved ?? [])
     }
 
@@ -65,7 +65,7 @@ private struct PartValidation {
     let rule: ValidationRule
     let state: RegistryState
     private(set) var approved: Set<SchemaID> = []
-    private(set) var hasMissed = false
+    private(set) var missCount = 0
     private var memberships: [Use: Bool] = [:]
 
     init(part: RecordPart, strategy: SubjectStrategy, rule: ValidationRule, state: RegistryState) {
@@ -96,7 +96,7 @@ private struct PartValidation {
 
     private mutating func check(_ id: SchemaID, _ payload: RawSpan) throws(SchemaError) {
         guard let schema = state.schemas(named: id).first else {
-            hasMissed = true
+            missCount += 1
             throw .invalidData("schema \(id) is not registered")
         }
         let name = strategy == .topicName ? nil : try state.parsed(schema).recordName(of: payload)
@@ -107,7 +107,7 @@ private struct PartValidation {
             }
             if memberships[use] == nil { memberships[use] = isVersion(id, of: state.target(of: subject)) }
             guard memberships[use] == true else {
-                hasMissed = true
+                missCount += 1
                 throw .invalidData("schema \(id) is no version of the subject \(quotedText(subject))")
             }
             // In Protobuf the payload selects the message, and with it the subject.

@@ -10,6 +10,7 @@ public struct RecordDecoder: Sendable {
 
     public init() {}
 
+    /// Whether `learn` has been called for the ID. Old entries are forgotten.
     public func knows(_ id: SchemaID) -> Bool { schemas[id] != nil }
 
     /// Remembers a schema, or why it is not available.
@@ -25,6 +26,7 @@ public struct RecordDecoder: Sendable {
         }
     }
 
+    /// Decodes a key or value whose ID is known.
     public func json(of framed: FramedPayload) throws(SchemaError) -> String {
         guard let schema = try schemas[framed.id]?.get() else {
             throw .invalidData("schema \(framed.id) is unknown")
@@ -34,6 +36,7 @@ public struct RecordDecoder: Sendable {
 }
 
 extension ParsedSchema {
+    /// Decodes a payload to the text of a JSON value.
     public func json(of payload: [UInt8]) throws(SchemaError) -> String {
         var json = JSONText()
         try decode(payload.span.bytes, into: &json)

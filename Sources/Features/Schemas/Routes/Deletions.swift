@@ -64,7 +64,7 @@ enum Deletions {
             }
             throw RegistryError(
                 .stillReferenced,
-                "Schema \(id) refers to version \(key.number) of the subject '\(key.subject)'. Delete it first."
+                "Schema \(id) refers to version \(key.number) of '\(key.subject)'. Delete it first."
             )
         }
     }

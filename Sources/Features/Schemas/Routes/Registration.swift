@@ -7,6 +7,9 @@ struct Registration {
     private let subject: String
     private let submitted: SubmittedSchema
 
+    /// Later IDs are always higher, so a mistyped one could end all registrations.
+    private static let usualImportedID: Int32 = 2_000_000_000
+
     static func decide(_ view: RegistryView) throws(RegistryError) -> RegistryOutcome {
         let subject = try view.subject()
         return try Registration(view: view, subject: subject, submitted: SubmittedSchema(view, subject))
@@ -63,6 +66,9 @@ struct Registration {
     private func schema(after highestID: Int32) throws(RegistryError) -> StoredSchema {
         let source = submitted.source
         if let id = submitted.id {
+            guard id <= Self.usualImportedID || view.call.flag("force") else {
+                throw refusal("The ID \(id) would leave few for later schemas. To import it, add force=true.")
+            }
             guard let known = state.schemas[id] else { return StoredSchema(id: id, source) }
             let use = SubjectVersion(key: VersionKey(subject, submitted.version ?? 0), schema: known)
             if submitted.match(in: [use]) != nil { return known }

@@ -34,7 +34,7 @@ enum SubjectQueries {
     static func lookUp(_ view: RegistryView) throws(RegistryError) -> RegistryResponse {
         let subject = try view.subject()
         let versions = try view.versions(of: subject)
-        guard let found = try SubmittedSchema(view, subject).match(in: versions) else {
+        guard let found = try SubmittedSchema(view, subject).match(in: versions, isLookUp: true) else {
             throw RegistryError(.schemaNotFound, "Schema not found under the subject '\(subject)'.")
         }
         return try view.describe(found)
@@ -55,9 +55,4 @@ enum SubjectQueries {
         if !view.access.maySee(anyOf: asked, in: view.state) { try view.access.require(.describe, subject) }
         return try view.version(of: subject, mayBeDeleted: view.call.flag("deleted"))
     }
-}
-
-extension SchemaSource {
-    /// A property of the metadata.
-    func property(_ name: String) -> String? { metadata?["properties"]?[name].map { $0.text ?? $0.printed } }
 }

@@ -8,6 +8,9 @@ struct SubmittedSchema {
     /// The ID and the version that the caller asks for.
     let id: Int32?
     let version: Int32?
+    /// The version -1 asks for the schema to be the latest, even if an earlier version has it.
+    private let wantsLatest: Bool
+    private let nextNumber: Int
     private let given: SchemaSource
     private let latest: SchemaSource?
     private let form: SchemaForm
@@ -25,7 +28,10 @@ struct SubmittedSchema {
             ? .normalized : .canonical
         id = try Self.positive("id", body)
         version = try Self.positive("version", body)
+        wantsLatest = body["version"]?.int32 == -1
+        nextNumber = Int(state.subjects[subject]?.last?.key.number ?? 0) + 1
         var source = try RegistryError.translating(try SchemaSource(body))
+        try RegistryError.translating(try source.checkContract())
         if source.text.isEmpty {
             // A data contract can change without its schema.
             guard let latest, source.metadata != nil || source.ruleSet != nil else {
@@ -54,18 +60,26 @@ struct SubmittedSchema {
         var source = given
         source.metadata = given.metadata ?? latest?.metadata
         source.ruleSet = given.ruleSet ?? latest?.ruleSet
-        return source
+        return source.numbered(nextNumber)
     }
 
     /// The newest of these versions that has this schema.
-    func match(in versions: [SubjectVersion]) -> SubjectVersion? {
+    /// - Parameter isLookUp: the order of Avro's properties does not count, which code generators change.
+    func match(in versions: [SubjectVersion], isLookUp: Bool = false) -> SubjectVersion? {
+        let candidates = versions.suffix(wantsLatest ? 1 : .max)
+        if let found = match(in: candidates, form) { return found }
+        return isLookUp && given.type == .avro ? match(in: candidates, .normalized) : nil
+    }
+
+    private func match(in versions: ArraySlice<SubjectVersion>, _ form: SchemaForm) -> SubjectVersion? {
         let text = parsed.text(form)
         let hash = SchemaGUID(hashing: Array(text.utf8))
-        let (metadata, rules) = (given.metadataBytes, given.ruleBytes)
+        let (metadata, rules) = (given.numbered(nil).metadataBytes, given.ruleBytes)
         return versions.last { candidate in
             let schema = candidate.schema
             guard id ?? schema.id == schema.id, version ?? candidate.key.number == candidate.key.number,
-                schema.source.type == given.type, metadata.isEmpty || metadata == schema.source.metadataBytes,
+                schema.source.type == given.type,
+                metadata.isEmpty || metadata == schema.source.numbered(nil).metadataBytes,
                 rules.isEmpty || rules == schema.source.ruleBytes
             else { return false }
             if schema.source.references == given.references {

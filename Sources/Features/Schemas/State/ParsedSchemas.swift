@@ -29,7 +29,7 @@ extension RegistryState {
         return printed == text
     }
 
-    /// The direct and indirect references, each after those that it uses. Of two with one name the first counts.
+    /// The direct and indirect references, each after those that it uses. A name counts only once.
     func resolve(_ references: [SchemaReference]) throws(SchemaError) -> [ReferencedSchema] {
         var resolved: [ReferencedSchema] = []
         var names = NameSet()

@@ -70,8 +70,13 @@ enum RegistryRecord {
         guard let id = value["id"]?.int32 else { throw .invalidData("the value has no ID") }
         let digest = value["md5"]?.text.flatMap { Base64.bytes($0) } ?? []
         let guid = digest.count == 16 ? SchemaGUID(digest.span.bytes) : nil
+        var source = try SchemaSource(value)
+        let hash = guid ?? source.guid
+        for index in source.references.indices where source.references[index].subject.hasPrefix(":.:") {
+            source.references[index].subject.removeFirst(3)
+        }
         return SubjectVersion(
-            key: key, schema: StoredSchema(id: id, try SchemaSource(value), guid: guid),
+            key: key, schema: StoredSchema(id: id, source, guid: hash),
             isDeleted: value["deleted"]?.boolean ?? false)
     }
 

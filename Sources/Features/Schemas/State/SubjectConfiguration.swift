@@ -27,7 +27,7 @@ public enum RegistryMode: String, Sendable, CaseIterable {
     case importing = "IMPORT"
 }
 
-/// The settings of a subject, or of all. Those that another registry has stored and dmq does not know are kept.
+/// The settings of a subject, or of all. Unknown ones from another registry are kept.
 struct SubjectConfiguration: Sendable {
     private var fields = OrderedFields()
 

@@ -3,6 +3,7 @@ internal import COpenSSL
 
 /// The hash that names schemas. It protects nothing.
 public enum MD5 {
+    /// Returns 16 bytes.
     public static func digest(_ bytes: [UInt8]) -> [UInt8] {
         var result = [UInt8](repeating: 0, count: 16)
         let isDone = EVP_Digest(bytes, bytes.count, &result, nil, method, nil)

@@ -17,7 +17,7 @@ public enum SchemaCheckChoice: String, SettingChoice { case id, payload }
 /// What happens to a record that fails validation (`dmq.schema.validation.action`).
 public enum SchemaViolationChoice: String, SettingChoice { case refuse, count }
 
-/// Who writes `_schemas` (`dmq.schema.registry.writer`).
+/// The writer of `_schemas` (`dmq.schema.registry.writer`).
 public enum SchemaWriterChoice: String, SettingChoice { case external, broker }
 
 extension TopicSettings {

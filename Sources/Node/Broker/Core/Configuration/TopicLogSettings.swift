@@ -29,7 +29,7 @@ extension TopicSettingValues {
         (result.retentionMilliseconds, result.retentionByteCount) = (-1, -1)
         // Nodes read the topic only on demand, and must not miss a deletion however late they come.
         result.deleteRetentionMilliseconds = .max
-        if SchemaTopic.isOwned(topic, settings: own) { result.cleanupPolicy.remove(.delete) }
+        if self[TopicSettings.schemaWriter] == .broker { result.cleanupPolicy.remove(.delete) }
         return result
     }
 

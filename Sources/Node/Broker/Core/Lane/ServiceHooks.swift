@@ -31,7 +31,8 @@ protocol RecordGate: AnyObject {
     func admits(_ records: BufferSlice, to partition: TopicPartition) -> Bool
     /// - Parameter done: called on this lane, in the order of the partition's batches; with nil to append.
     func examine(
-        _ records: BufferSlice, for partition: TopicPartition, done: @escaping (ProduceAnswer?) -> Void)
+        _ records: BufferSlice, for partition: TopicPartition, hasTimedOut: @escaping () -> Bool,
+        done: @escaping (ProduceAnswer?) -> Void)
 }
 
 /// The records of tiered topics in the bucket.

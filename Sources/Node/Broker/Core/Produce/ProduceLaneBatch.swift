@@ -128,7 +128,9 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             return append(index)
         }
         let resume = postpone(index)
-        gate.examine(records, for: parts[index].partition) { [self] refusal in
+        gate.examine(records, for: parts[index].partition) { [self] in
+            produce.isCancelled
+        } done: { [self] refusal in
             guard let refusal else { return resume() }
             parts[index].setAnswer(refusal)
             finishOne()

@@ -80,7 +80,7 @@ final class RegistryFollower {
             [self] response in
             guard response.errorCode == .none else {
                 return endRound(
-                    "\(SchemaTopic.partition) cannot be read from broker \(partition.leader): \(response.errorCode)"
+                    "\(SchemaTopic.partition) fails at broker \(partition.leader): \(response.errorCode)"
                 )
             }
             replay(response, at: start, doubt)

@@ -94,7 +94,6 @@ extension SubjectAccess.Permission {
     fileprivate var operation: AccessOperation {
         switch self {
         case .describe: .describe
-        case .read: .read
         case .write: .write
         case .delete: .delete
         case .alterConfigurations: .alterConfigurations

@@ -37,7 +37,7 @@ enum WriteResult: Sendable {
 ///     catch up → decide on a worker → reserve the ID in the metadata → append → wait for the commit
 ///
 /// The append succeeds only if the log still ends where the decision's state did, in the same leader epoch.
-/// So each decision has seen all records before its own, whoever else believes to be the writer.
+/// So each decision has seen all records before its own, even if a former leader still tries to write.
 final class RegistryWriter {
     private struct Write {
         let call: RegistryCall

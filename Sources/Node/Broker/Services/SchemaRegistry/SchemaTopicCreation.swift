@@ -14,7 +14,7 @@ enum SchemaTopicCreation {
         "compression.type": "producer", "max.message.bytes": "\(16 << 20)", "segment.bytes": "\(64 << 20)",
     ]
 
-    /// - Parameter done: gets nil if the topic exists now, whoever has created it.
+    /// - Parameter done: gets nil if the topic exists now, also if another node has created it.
     static func run(on broker: BrokerLane, done: @escaping (CommandRefusal?) -> Void) {
         nonisolated(unsafe) let done = done
         let topic = CreateTopics.NewTopic(
@@ -41,7 +41,8 @@ extension RegistrySite {
         }
         if metadata.mirrors.isReadOnly(topic.id) {
             return
-                "The registry is read-only, because \(name) is mirrored. Register at the source, or promote the mirror."
+                "The registry is read-only, because \(name) is mirrored. "
+                + "Register at the source, or promote the mirror."
         }
         if metadata.ownsSchemaTopic { return nil }
         return

@@ -7,9 +7,9 @@ internal import Transport
 
 /// Checks producers' batches against the schema registry, before the partitions of one lane append them.
 ///
-/// The lane itself only compares IDs with those that were approved lately. Any other batch waits for a worker,
-/// and later batches of its partition wait behind it. Before an ID is refused, the node catches up with
-/// `_schemas`, so a schema that was confirmed at any node is accepted at once.
+/// The lane itself only compares IDs with those that were approved lately. Any other batch waits for a
+/// worker, and later batches of its partition wait behind it. Before an ID is refused, the node catches up
+/// with `_schemas`, so a schema that was confirmed at any node is accepted at once.
 final class ValidationGate: RecordGate {
     private final class Topic {
         let rule: TopicRule
@@ -21,6 +21,7 @@ final class ValidationGate: RecordGate {
 
     private struct HeldBatch {
         let records: BufferSlice
+        let hasTimedOut: () -> Bool
         let done: (ProduceAnswer?) -> Void
     }
 
@@ -41,15 +42,19 @@ final class ValidationGate: RecordGate {
     private var held: [TopicPartition: [HeldBatch]] = [:]
     /// The checks for the worker's next job.
     private var queued: [Check] = []
+    private var gaps: SequenceGaps
     private var isWorking = false
     private var nextRefresh: UInt64 = 0
 
     /// A deletion in the registry takes effect after at most twice this time, while records arrive.
     private static let approvalMilliseconds: Int64 = 5_000
+    /// Records that are only counted wait no longer for the registry.
+    private static let countingMilliseconds: Int64 = 100
 
     init(_ broker: BrokerLane, _ shared: SharedRegistry) {
         self.broker = broker
         self.shared = shared
+        gaps = SequenceGaps(broker.core)
     }
 
     private var lane: Lane { broker.core.lane }
@@ -72,14 +77,16 @@ final class ValidationGate: RecordGate {
     func admits(_ records: BufferSlice, to partition: TopicPartition) -> Bool {
         if !held.isEmpty, holds(partition) { return false }
         guard let topic = topics[partition.topic] else { return true }
+        if gaps.concern(records, partition) { return false }
         guard case .validated(let rule, _) = topic.rule, lane.now < topic.approvalEnd else { return false }
         return topic.approved.cover(records.bytes, rule, decompressor)
     }
 
     func examine(
-        _ records: BufferSlice, for partition: TopicPartition, done: @escaping (ProduceAnswer?) -> Void
+        _ records: BufferSlice, for partition: TopicPartition, hasTimedOut: @escaping () -> Bool,
+        done: @escaping (ProduceAnswer?) -> Void
     ) {
-        held[partition, default: []].append(HeldBatch(records: records, done: done))
+        held[partition, default: []].append(HeldBatch(records: records, hasTimedOut: hasTimedOut, done: done))
         if held[partition]?.count == 1 { beginCheck(of: partition) }
     }
 
@@ -128,23 +135,25 @@ final class ValidationGate: RecordGate {
     }
 
     private func conclude(_ check: Check, _ validations: [BatchValidation]) {
-        guard !check.hasCaughtUp, validations.contains(where: \.dependsOnState) else {
+        guard !check.hasCaughtUp, validations.contains(where: { $0.missCount > 0 }) else {
             return answer(check, validations)
         }
-        catchUp { [self] problem in
-            guard let problem else {
-                var again = check
-                again.hasCaughtUp = true
-                return submit(again)
-            }
-            // Producers retry this error, as when the coordinator of a transaction is missing.
-            let refusal = ProduceAnswer(
-                .notEnoughReplicas, "the schema registry is not available: \(problem)")
-            release(check.partition, check.batches.map { _ in check.onlyCounts ? nil : refusal })
+        var isOver = false
+        let proceed: RegistryFollower.Completion = { [self] problem in
+            if exchange(&isOver, with: true) { return }
+            if let problem { return answer(check, validations, doubt: problem) }
+            var again = check
+            again.hasCaughtUp = true
+            submit(again)
+        }
+        catchUp(proceed)
+        if check.onlyCounts {
+            lane.schedule(afterMilliseconds: Self.countingMilliseconds) { proceed("it is slow") }
         }
     }
 
-    private func answer(_ check: Check, _ validations: [BatchValidation]) {
+    /// - Parameter doubt: why the state that has missed an ID may be outdated.
+    private func answer(_ check: Check, _ validations: [BatchValidation], doubt: String? = nil) {
         let name = check.partition.topic
         if let topic = topics[name], topic.rule == .validated(check.rule, onlyCounts: check.onlyCounts) {
             if lane.now >= topic.approvalEnd {
@@ -155,8 +164,16 @@ final class ValidationGate: RecordGate {
         }
         let answers = validations.map { (validation: BatchValidation) -> ProduceAnswer? in
             guard let reason = validation.reason else { return nil }
+            if let doubt, validation.missCount > 0 {
+                if check.onlyCounts { return nil }
+                // Producers retry this error, as when the coordinator of a transaction is missing.
+                return ProduceAnswer(.notEnoughReplicas, "the schema registry is not available: \(doubt)")
+            }
             shared.metrics.withLock { $0.violations[name]? += validation.violationCount }
-            guard check.onlyCounts else {
+            // Earlier releases have stored the settings, also in clusters whose registry is elsewhere.
+            let isForeign =
+                validation.missCount == validation.violationCount && !broker.core.knows(SchemaTopic.partition)
+            guard check.onlyCounts || isForeign else {
                 return ProduceAnswer(.invalidRecord, reason, recordIndexes: validation.recordIndexes)
             }
             broker.refusals.write(
@@ -171,7 +188,10 @@ final class ValidationGate: RecordGate {
     /// connection's next request.
     private func release(_ partition: TopicPartition, _ answers: [ProduceAnswer?]) {
         guard let batches = held[partition] else { return }
-        for (batch, answer) in zip(batches, answers) { batch.done(answer) }
+        for (batch, answer) in zip(batches, answers) {
+            let answer = batch.hasTimedOut() ? ProduceAnswer(.requestTimedOut) : answer
+            batch.done(gaps.settle(answer, for: batch.records, partition))
+        }
         held[partition]?.removeFirst(answers.count)
         if held[partition]?.isEmpty == false { beginCheck(of: partition) } else { held[partition] = nil }
     }
