@@ -155,7 +155,9 @@ def test_serializers_of_three_formats_work_on_three_secured_nodes(system):
         create(cluster, topic, PAYLOADS)
         for turn, settings in enumerate(uses):
             context = SerializationContext(topic, MessageField.VALUE, [])
-            data = serializer(cluster.registry(1 + (number + turn) % 3), settings)(value, context)
+            client = cluster.registry(1 + (number + turn) % 3)
+            data = serializer(client, settings)(value, context)
+            assert deserializer(client)(data, context) == value
             assert send(producer, topic, data, headers=context.headers) is None
         assert send(producer, topic, data[:-1]) == KafkaError.INVALID_RECORD
         for node, record in zip(cluster.nodes, read(cluster.client_settings, topic, 3), strict=True):

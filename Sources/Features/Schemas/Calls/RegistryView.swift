@@ -20,6 +20,8 @@ struct RegistryView {
     let call: RegistryCall
     let access: SubjectAccess
     let site: RegistrySite
+    /// The `format` of responses if the call names none.
+    var standardFormat: String?
 
     /// The subject that the path stands for, if the caller has the route's permission on it.
     func subject() throws(RegistryError) -> String {
@@ -63,7 +65,7 @@ struct RegistryView {
     /// A schema's text in the call's `format`.
     func text(of schema: StoredSchema) throws(RegistryError) -> String {
         let form: SchemaForm
-        switch (call.values("format").last, schema.source.type) {
+        switch (call.values("format").last ?? standardFormat, schema.source.type) {
         case ("serialized", .protobuf): form = .serialized
         case ("resolved", .avro): form = .resolved
         case ("ignore_extensions", .protobuf): throw .notServed("the format ignore_extensions")
@@ -105,6 +107,15 @@ struct RegistryView {
 
     func describe(_ version: SubjectVersion) throws(RegistryError) -> RegistryResponse {
         try describe(version.schema, as: version)
+    }
+
+    /// A client that sends descriptors reads the schema in the response as one too.
+    func describe(_ version: SubjectVersion, for submitted: SubmittedSchema) throws(RegistryError)
+        -> RegistryResponse
+    {
+        var view = self
+        if submitted.isDescriptor { view.standardFormat = "serialized" }
+        return try view.describe(version)
     }
 
     // MARK: Changes

@@ -23,14 +23,14 @@ struct Registration {
     private func decide() throws(RegistryError) -> RegistryOutcome {
         // Producers register at each start, and must go on working while the registry is read-only.
         if let known = submitted.match(in: versions.filter { !$0.isDeleted }) {
-            return .response(try view.describe(known))
+            return .response(try view.describe(known, for: submitted))
         }
         try checkMode()
         guard let highestID = try view.highestIDOfWriter() else { return .needsWriter }
         if !isImport { try checkEvolution() }
         let schema = try schema(after: highestID)
         let version = SubjectVersion(key: VersionKey(subject, try number(for: schema)), schema: schema)
-        return try view.change([.version(version)], id: schema.id, view.describe(version))
+        return try view.change([.version(version)], id: schema.id, view.describe(version, for: submitted))
     }
 
     private func checkMode() throws(RegistryError) {

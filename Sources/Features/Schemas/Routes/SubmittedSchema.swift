@@ -5,6 +5,7 @@ internal import TextFormats
 /// The schema in the body of a call, parsed and printed as it would be stored.
 struct SubmittedSchema {
     let parsed: any ParsedSchema
+    let isDescriptor: Bool
     /// The ID and the version that the caller asks for.
     let id: Int32?
     let version: Int32?
@@ -48,9 +49,10 @@ struct SubmittedSchema {
             throw RegistryError(
                 .beyondLimit("as it is stored, it exceeds \(SchemaLimits.textByteCount) bytes"))
         }
-        // An imported schema keeps its text, and so its GUID. A descriptor in Base64 has no space or quote.
-        let keepsText = id != nil && form == .canonical && source.text.contains { $0 == " " || $0 == "\"" }
-        if !keepsText { source.text = printed }
+        // Base64 has neither of the characters that end a declaration.
+        isDescriptor = source.type == .protobuf && !source.text.contains { $0 == ";" || $0 == "}" }
+        // An imported schema keeps its text, and so its GUID.
+        if id == nil || form != .canonical || isDescriptor { source.text = printed }
         given = source
     }
 

@@ -29,7 +29,10 @@ extension TopicSettingValues {
         (result.retentionMilliseconds, result.retentionByteCount) = (-1, -1)
         // Nodes read the topic only on demand, and must not miss a deletion however late they come.
         result.deleteRetentionMilliseconds = .max
-        if self[TopicSettings.schemaWriter] == .broker { result.cleanupPolicy.remove(.delete) }
+        if self[TopicSettings.schemaWriter] == .broker {
+            result.cleanupPolicy.remove(.delete)
+            result.durability = .synced
+        }
         return result
     }
 
