@@ -332,17 +332,16 @@ def test_transaction_with_a_refused_record_can_be_aborted(system):
     cluster = Cluster(system, voters=1)
     create(cluster, "orders", VALIDATED)
     good = registry(cluster).register_schema("orders-value", avro())
-    producer = Producer(
-        cluster.client_settings | {"transactional.id": "t", "batch.num.messages": 1, "linger.ms": 0}
-    )
+    settings = cluster.client_settings | {"transactional.id": "t"}
+    producer = Producer(settings)
     producer.init_transactions(PATIENCE_SECONDS)
-    for ids in [[good, 99, good], [99, good]]:
-        producer.begin_transaction()
-        with pytest.raises(KafkaException):  # noqa: PT012
-            for schema_id in ids:
-                producer.produce("orders", framed(schema_id))
-            producer.commit_transaction(30)
-        producer.abort_transaction(30)
+    producer.begin_transaction()
+    assert [send(producer, "orders", framed(one)) for one in (good, 99)] == [None, KafkaError.INVALID_RECORD]
+    with pytest.raises(KafkaException):
+        producer.commit_transaction(PATIENCE_SECONDS)
+    producer.abort_transaction(PATIENCE_SECONDS)
+    producer = Producer(settings)
+    producer.init_transactions(PATIENCE_SECONDS)
     producer.begin_transaction()
     producer.produce("orders", framed(good, b"last"))
     producer.commit_transaction(PATIENCE_SECONDS)

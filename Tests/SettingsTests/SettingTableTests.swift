@@ -86,8 +86,10 @@ struct SettingTableTests {
             let setting = known[Int.random(in: 0..<known.count, using: &generator)]
             let wrong = misspelt(setting.name, &generator)
             if SettingTable.descriptor(wrong, setting.scope) != nil { continue }
-            // Unknown keys of Confluent's are ignored.
-            if wrong.hasPrefix("confluent.") { continue }
+            // Some families of keys are ignored as a whole.
+            if UnservedKey.all.contains(where: { $0.isPrefix && wrong.hasPrefix($0.name) }) {
+                continue
+            }
             tried += 1
             let error = #expect(throws: SettingError.self) {
                 _ = try SettingTable.meaning(of: wrong, value: "1", setting.scope)

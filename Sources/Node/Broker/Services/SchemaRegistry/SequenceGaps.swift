@@ -2,7 +2,7 @@ internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
 
-/// Remembers the batches of idempotent producers that validation has turned away.
+/// Remembers the batches of idempotent producers that validation has told them to retry.
 ///
 /// A log lets an unknown producer begin at any sequence number. If it appended the batch that follows a
 /// refused one, the producer would take the refused one for delivered too.
@@ -46,8 +46,7 @@ struct SequenceGaps {
             return header.baseSequence.rawValue > gap.sequence.rawValue ? gap.answer : answer
         }
         gaps[place] = nil
-        // A transaction fails as a whole. librdkafka would not end one whose next batch is out of order.
-        if let answer, answer.error.isRetriable || header.attributes.isTransactional {
+        if let answer, answer.error.isRetriable {
             let following = ProduceAnswer(answer.error, "an earlier batch of the producer was refused")
             gaps[place] = Gap(sequence: header.baseSequence, answer: following, end: end)
         }

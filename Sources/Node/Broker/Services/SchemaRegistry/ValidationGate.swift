@@ -28,10 +28,11 @@ final class ValidationGate: RecordGate {
     /// The batches that a partition had when the check began.
     private struct Check: Sendable {
         let partition: TopicPartition
-        let batches: [BufferSlice]
+        var batches: [BufferSlice]
         let rule: ValidationRule
         let onlyCounts: Bool
-        var hasCaughtUp = false
+        /// The batches that had arrived before the node caught up; nil until it has.
+        var caughtUpCount: Int?
     }
 
     private unowned let broker: BrokerLane
@@ -135,15 +136,22 @@ final class ValidationGate: RecordGate {
     }
 
     private func conclude(_ check: Check, _ validations: [BatchValidation]) {
-        guard !check.hasCaughtUp, validations.contains(where: { $0.missCount > 0 }) else {
+        if let count = check.caughtUpCount {
+            return answer(
+                check, Array(validations[..<count] + validations[count...].prefix { $0.missCount == 0 }))
+        }
+        guard validations.contains(where: { $0.missCount > 0 }) else {
             return answer(check, validations)
         }
         var isOver = false
         let proceed: RegistryFollower.Completion = { [self] problem in
             if exchange(&isOver, with: true) { return }
             if let problem { return answer(check, validations, doubt: problem) }
+            guard holds(check.partition) else { return }
             var again = check
-            again.hasCaughtUp = true
+            again.caughtUpCount = check.batches.count
+            // librdkafka cannot end a transaction if the answer to the batch after a refused one comes late.
+            again.batches = (held[check.partition] ?? []).map(\.records)
             submit(again)
         }
         catchUp(proceed)
