@@ -84,7 +84,7 @@ struct RequestRefusal: Error, Sendable {
 
     static let bodyTooLong = RequestRefusal(
         413, "too_large", "The body of the request is longer than this node allows.",
-        hint: "Send fewer records at a time, or raise dmq.http.request.max.bytes.")
+        hint: "Send less at a time, or raise dmq.http.request.max.bytes.")
 
     static let tooManyConnections = unavailable(
         "There are as many HTTP connections as this node allows.",
