@@ -147,8 +147,12 @@ def test_missing_permissions_are_named_and_hold_up_no_topic(system):
     eventually(lambda: "lacks permissions on _schemas" in west.dmq("mirror describe m"))
     west.dmq("mirror promote m")
     east.dmq("acl add ANONYMOUS describe-configs topic:_schemas")
-    output = east.dmq("backup some -t t")
-    assert "schemas are not copied" in output and "1 topic " in output
+    for command in "backup some -t t", "backup most":
+        output = east.dmq(command)
+        assert "schemas are not copied" in output and "1 topic " in output
+    assert BEHIND in west.dmq(f"mirror create n --source {east.address} --topic v --acls false")
+    west.dmq("mirror promote n")
+    west.dmq("acl add ANONYMOUS create topic:_schemas")
     west.dmq("acl add ANONYMOUS describe-configs cluster")
     assert BEHIND in west.dmq("restore all -t t")
     assert west.text() == "a"
@@ -246,3 +250,27 @@ def test_only_a_pattern_reserves_the_topic(system):
     assert "A mirror copies _schemas" in register(west, "t")
     assert "another mirror" in west.dmq(f"mirror create n --source {east.address} --topic t --dry-run")
     assert register(east, "t") == 1
+
+
+def test_records_of_a_lost_topic_keep_the_schemas_of_their_time(system):
+    east, west = source(system), Site(system)
+    east.dmq("backup copy")
+    assert "0 topics" in west.dmq("restore copy -t typo*")
+    east.admin.delete_topics(["t"])["t"].result()
+    delete_schemas(east)
+    register(east, "other")
+    east.dmq("backup copy", 1)
+    (restore,) = re.findall(r"'dmq (restore \S+)'", Site(system).dmq("restore copy", 1))
+    west.dmq(restore)
+    assert (west.text(), schemas(west)) == ("a", {1: "t"})
+
+
+def test_a_reversal_leaves_the_registry_of_other_topics_writable(system):
+    east, west = source(system), Site(system)
+    east.create("other")
+    west.dmq(f"mirror create m --source {east.address} --topic t")
+    eventually(lambda: schemas(west))
+    assert "stays read-only" in west.dmq("mirror promote m --topic t")
+    west.dmq("mirror promote m")
+    assert BEHIND in west.dmq("mirror reverse m --save cut")
+    assert register(east, "other") == 2

@@ -79,7 +79,10 @@ final class CallDecoder {
 
     private static func framed(_ part: RecordPart, of record: Record) -> FramedPayload? {
         guard let bytes = part == .key ? record.key : record.value else { return nil }
-        return FramedPayload(bytes, header: record.headers.last { $0.name == part.headerName }?.value)
+        let framed = FramedPayload(bytes, header: record.headers.last { $0.name == part.headerName }?.value)
+        // Small binary numbers begin with zeros, and no schema has such an ID.
+        if case .number(...0)? = framed?.id { return nil }
+        return framed
     }
 
     /// A failure of the registry does not fail the request, whose records are of use also as bytes.

@@ -26,7 +26,7 @@ public struct BackupCheck: Sendable {
             throw folder.absence
         }
         let choice = TopicChoice(selection)
-        let topics = content.topics.filter { choice.isEmpty || choice.includes($0.name) || $0.hasOwnSchemas }
+        let topics = content.topics(in: choice)
         recordCount = topics.flatMap(\.partitions).reduce(0) { $0 + $1.recordCount }
         var progress = CopyProgress(records: recordCount, observer)
         var faultCount = 0

@@ -145,6 +145,20 @@ final class BackupFolder {
         }
     }
 
+    /// The path of an earlier state in which a deleted topic has another `_schemas` than `schemas`.
+    func earlierPath(of deleted: [BackupContent.Topic], without schemas: BackupContent.Topic) throws
+        -> String?
+    {
+        let ids = Set(deleted.map(\.id))
+        for name in ids.isEmpty ? [] : try earlierNames() {
+            // A damaged earlier state must not prevent the restore of the present one.
+            let topics: [BackupContent.Topic] = (try? read(name))?.content.topics ?? []
+            let hasOtherSchemas = topics.contains { $0.hasOwnSchemas && $0.id != schemas.id }
+            if hasOtherSchemas, topics.contains(where: { ids.contains($0.id) }) { return "\(path)/\(name)" }
+        }
+        return nil
+    }
+
     private func earlierNames() throws -> [String] {
         try files.names(prefix: Self.earlierPrefix).filter { $0.hasSuffix(".json") }
     }

@@ -74,8 +74,7 @@ public final class BackupRun {
                 "the backup in \(folder.path) is of \(known); choose another folder for other topics")
         }
         topics = try await findTopics()
-        let choice = TopicChoice(content.selection)
-        if !includesSchemas || !(choice.isEmpty || choice.includes(SchemaTopic.name)) {
+        if await !listsSchemas() {
             topics.removeAll { $0.name == SchemaTopic.name }
         }
         try await readReplicationFactors()
@@ -141,10 +140,13 @@ public final class BackupRun {
 
     /// Reports that the cluster has lost records of a topic, and keeps the backup's copy of them.
     private func keepEarlier(_ topic: BackupContent.Topic, because reason: String) throws {
-        if !earlier.topics.contains(where: { $0.name == topic.name }) {
-            earlier.topics.append(topic)
-            earlier.commits += content.commits.filter { $0.partition.topic == topic.name }
-        }
+        // The records of all topics need the schemas of their time.
+        let known = NameSet(earlier.topics.map(\.name))
+        let others = topic.hasOwnSchemas ? content.topics.filter { $0.name != topic.name } : []
+        let added = ([topic] + others).filter { !known.contains($0.name) }
+        let names = NameSet(added.map(\.name))
+        earlier.topics += added
+        earlier.commits += content.commits.filter { names.contains($0.partition.topic) }
         let path = try folder.writeEarlier(earlier, time: start)
         reportLoss("\(reason); it is copied again, and 'dmq restore \(path)' restores the earlier records")
     }
@@ -252,6 +254,19 @@ public final class BackupRun {
     }
 
     // MARK: Schemas
+
+    /// Whether `_schemas` is a chosen topic like any other. Otherwise `findOwnSchemas` decides, so that the
+    /// first registration in a cluster does not break the backups of a user without permissions on it.
+    private func listsSchemas() async -> Bool {
+        let choice = TopicChoice(content.selection)
+        guard includesSchemas, choice.isEmpty || choice.includes(SchemaTopic.name) else { return false }
+        if choice.names.contains(SchemaTopic.name) { return true }
+        do {
+            return try await PresentSchemas.find(client)?.isOwned != true
+        } catch {
+            return (error as? ClientError)?.code != .topicAuthorizationFailed
+        }
+    }
 
     private func copySchemas(_ progress: inout CopyProgress, _ isStopRequested: () -> Bool) async throws {
         guard includesSchemas, !isStopRequested() else { return }

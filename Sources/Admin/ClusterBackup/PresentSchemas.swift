@@ -63,7 +63,15 @@ struct PresentSchemas {
         for saved: BackupContent.Topic, _ target: RestoreTarget, _ client: Client, log: () throws -> SchemaLog
     ) async throws -> Verdict {
         do {
-            guard let found = try await find(client) else { return .write(presentCount: nil) }
+            guard let found = try await find(client) else {
+                // A topic that this user can only create would leave the registry read-only.
+                do {
+                    _ = try await Admin(sharingTimeoutOf: client).describeSettings(of: .topic(saved.name))
+                } catch {
+                    if error.code == .topicAuthorizationFailed { return .leave(denial) }
+                }
+                return .write(presentCount: nil)
+            }
             let (present, wanted) = (try await found.read(), try log())
             // An operator may have prepared the topic for another registry.
             let isPrepared = present.records.isEmpty && !saved.hasOwnSchemas
@@ -73,6 +81,10 @@ struct PresentSchemas {
                 return .write(presentCount: present.records.count)
             }
             if present.starts(with: wanted) || present.continues(wanted) { return .present }
+            if !present.records.isEmpty, wanted.starts(with: present) {
+                return .leave(
+                    "this cluster has an older copy of them, into which the newer ones must be imported")
+            }
             return .leave("this cluster has its own \(SchemaTopic.name)")
         } catch let error as ClientError where error.code == .topicAuthorizationFailed {
             return .leave(denial)
@@ -88,6 +100,15 @@ struct PresentSchemas {
 
 extension SchemaLog {
     mutating func append(_ batch: BufferSlice) throws { try append(batches: batch.bytes) }
+}
+
+extension BackupContent {
+    /// The chosen topics, and the schemas if there are any such topics.
+    func topics(in choice: TopicChoice) -> [Topic] {
+        if choice.isEmpty { return topics }
+        guard topics.contains(where: { choice.includes($0.name) }) else { return [] }
+        return topics.filter { choice.includes($0.name) || $0.hasOwnSchemas }
+    }
 }
 
 extension BackupContent.Topic {

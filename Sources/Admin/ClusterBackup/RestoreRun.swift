@@ -59,7 +59,7 @@ public final class RestoreRun {
         }
         let choice = TopicChoice(options.topics)
         isWhole = choice.isEmpty
-        topics = content.topics.filter { choice.isEmpty || choice.includes($0.name) || $0.hasOwnSchemas }
+        topics = content.topics(in: choice)
         if let missing = choice.names.first(where: { name in !topics.contains { $0.name == name } }) {
             throw CommandFailure("the backup has no topic \(missing)")
         }
@@ -132,6 +132,10 @@ public final class RestoreRun {
         }
         let topic = topics.remove(at: place)
         guard options.includesSchemas else { return [] }
+        if let path = try folder.earlierPath(of: topics.filter { $0.missingSince != nil }, without: topic) {
+            complain(
+                "some topics were written with other schemas; 'dmq restore \(path)' restores both together")
+        }
         var verdict = try await PresentSchemas.verdict(for: topic, target, client) {
             try schemaLog(of: topic)
         }

@@ -175,12 +175,16 @@ public struct MirrorReversal {
             return false
         }
         let end = try await former.client.offsets([place], .latest)[place]?.offset
-        if mirror.schemas == .takenAlong, end == copied.partitions.first?.endOffset {
+        let mirrored = NameSet(status.topics.map(\.name))
+        let hasOthers = try await Admin(former.client).describeTopics().contains {
+            !mirrored.contains($0.key) && (try? $0.value.get())?.isInternal == false
+        }
+        if mirror.schemas == .takenAlong, !hasOthers, end == copied.partitions.first?.endOffset {
             warn("note: the schemas follow, and the former source's registry becomes read-only")
             return false
         }
         let reason =
-            mirror.schemas == .leftOut ? "\(name) is left out" : "the former source has changed its own"
+            mirror.schemas == .leftOut ? "\(name) is left out" : "the former source needs its own"
         warn(MirroredSchemas.warning(reason))
         return true
     }

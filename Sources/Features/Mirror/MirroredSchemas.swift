@@ -21,6 +21,8 @@ public enum MirroredSchemas: Sendable {
         "dmq.schema.validation.checks", "dmq.schema.validation.action",
     ]
 
+    static let denial = "the mirror lacks permissions on \(SchemaTopic.name)"
+
     /// The note for schemas that a mirror does not copy.
     public static func warning(_ reason: String) -> String {
         "\(TopicPlan.warningPrefix)the schemas stay behind, because \(reason); "
@@ -53,6 +55,7 @@ extension MirrorImage {
             if let obstacle = MirroredSchemas.obstacle(in: metadata) {
                 return (chosen, [MirroredSchemas.warning(obstacle)])
             }
+            if source.deniesSchemas { return (chosen, [MirroredSchemas.warning(MirroredSchemas.denial)]) }
             if exists { return (chosen + [name], [copying]) }
             return (
                 chosen, ["note: schemas follow once the source has a topic \(name) that the mirror may read"]

@@ -38,6 +38,8 @@ public struct SourceView: Sendable {
     public let clusterID: String?
     public let brokers: [MetadataResponse.MetadataResponseBroker]
     public private(set) var topics: NameDictionary<Topic> = [:]
+    /// Whether the source has said that the mirror may not read `_schemas`.
+    public var deniesSchemas = false
 
     public init(_ response: MetadataResponse, version: Int16) {
         clusterID = response.clusterID

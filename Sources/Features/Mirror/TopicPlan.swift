@@ -64,9 +64,11 @@ public struct TopicPlan: Sendable {
 
     /// Schemas that no pattern chooses must not hold up a promotion, so their obstacles are only warnings.
     /// - Parameter code: the source's answer to the question for the settings of `_schemas`.
-    private mutating func leavesSchemas(_ code: ErrorCode?, _ metadata: MetadataImage) -> Bool {
+    private mutating func leavesSchemas(_ code: ErrorCode?, _ source: SourceView, _ metadata: MetadataImage)
+        -> Bool
+    {
         let denial =
-            code == .topicAuthorizationFailed ? "the mirror lacks permissions on \(SchemaTopic.name)" : nil
+            code == .topicAuthorizationFailed || source.deniesSchemas ? MirroredSchemas.denial : nil
         guard view.mirror.schemas == .takenAlong,
             let reason = MirroredSchemas.obstacle(in: metadata) ?? denial
         else { return false }
@@ -94,7 +96,8 @@ public struct TopicPlan: Sendable {
         for name in Self.topics(of: view, source) {
             guard let original = source.topics[name], original.partitionCount > 0 else { continue }
             let own = view[name]
-            if own == nil, name == SchemaTopic.name, leavesSchemas(results[name]?.errorCode, metadata) {
+            if own == nil, name == SchemaTopic.name, leavesSchemas(results[name]?.errorCode, source, metadata)
+            {
                 continue
             }
             if own == nil, metadata.topics[name] != nil {

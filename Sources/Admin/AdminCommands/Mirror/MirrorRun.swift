@@ -78,6 +78,13 @@ struct MirrorRun {
         for note in before.notes where operation == .promote && note.hasPrefix(TopicPlan.warningPrefix) {
             Terminal.complain(note)
         }
+        let schemas = before.topics.first {
+            $0.name == SchemaTopic.name && $0.stage != MirrorStage.promoted.rawValue
+        }
+        if let schemas, !topics.isEmpty, !topics.contains(schemas.name) {
+            Terminal.complain(
+                "note: the schema registry stays read-only until \(schemas.name) is promoted too")
+        }
         try await mirror.perform(
             operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
         var status = before

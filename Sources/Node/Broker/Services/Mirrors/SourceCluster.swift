@@ -4,6 +4,7 @@ internal import KafkaProtocol
 internal import Mirror
 internal import NodeLinks
 internal import RecordFormat
+internal import Security
 internal import Settings
 internal import SystemIO
 internal import Transport
@@ -65,9 +66,26 @@ final class SourceCluster {
         let request = MetadataRequest(topics: topics?.map { .init(name: $0) }, allowAutoTopicCreation: false)
         ask(request, 4...12, of: nil) { [self] result in
             let view = result.flatMap { takeView(SourceView($0.body, version: $0.version)) }
-            guard case .failure = view else { return done(view) }
+            if case .success(let found) = view { return checkSchemas(in: found, done) }
             askAnotherBroker()
             if attempts > 1 { describe(topics, attempts: attempts - 1, done) } else { done(view) }
+        }
+    }
+
+    /// Schemas that are only taken along must not become a topic that the mirror can never copy.
+    private func checkSchemas(in view: SourceView, _ done: @escaping Completion<SourceView>) {
+        guard view.topics[SchemaTopic.name] != nil, mirror.schemas == .takenAlong else {
+            return done(.success(view))
+        }
+        let request = MetadataRequest(
+            topics: [.init(name: SchemaTopic.name)], allowAutoTopicCreation: false,
+            includeTopicAuthorizedOperations: true)
+        ask(request, 8...12, of: nil) { result in
+            let operations: Int32 = (try? result.get())?.body.topics.first?.topicAuthorizedOperations ?? .min
+            let read: Int32 = 1 << Int32(AccessOperation.read.rawValue)
+            var checked = view
+            checked.deniesSchemas = operations != .min && operations & read == 0
+            done(.success(checked))
         }
     }
 

@@ -47,6 +47,6 @@ extension RegistrySite {
         if metadata.ownsSchemaTopic { return nil }
         return
             "The registry is read-only, because another registry may write \(name). Stop that one, and run "
-            + "dmq schema take-over."
+            + "dmq schema take-over. If a restore was interrupted, run it again instead."
     }
 }

@@ -77,8 +77,8 @@ final class ValidationGate: RecordGate {
 
     func admits(_ records: BufferSlice, to partition: TopicPartition) -> Bool {
         if !held.isEmpty, holds(partition) { return false }
-        guard let topic = topics[partition.topic] else { return true }
         if gaps.concern(records, partition) { return false }
+        guard let topic = topics[partition.topic] else { return true }
         guard case .validated(let rule, _) = topic.rule, lane.now < topic.approvalEnd else { return false }
         return topic.approved.cover(records.bytes, rule, decompressor)
     }
