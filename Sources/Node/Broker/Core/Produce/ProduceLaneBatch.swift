@@ -132,9 +132,19 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             produce.isCancelled
         } done: { [self] refusal in
             guard let refusal else { return resume() }
-            parts[index].setAnswer(refusal)
+            refuse(records, index, refusal)
             finishOne()
         }
+    }
+
+    /// A transactional batch is refused after its coordinator's confirmation, as the log would refuse it. The
+    /// producer's next batch waits for that too, and librdkafka hangs if their answers come apart.
+    private func refuse(_ records: BufferSlice, _ index: Int, _ refusal: ProduceAnswer) {
+        guard refusal.error == .invalidRecord, let header = Self.transactionalHeader(of: records),
+            let leader = try? owner.core.leader(of: parts[index].partition)
+        else { return parts[index].setAnswer(refusal) }
+        confirm(records, header, index, leader, refusal: refusal)
+        verifier.ask()
     }
 
     private func append(_ index: Int) {
@@ -237,7 +247,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
 
     /// Appends once the coordinator of the transaction has confirmed that the partition is part of it.
     private func confirm(
-        _ records: BufferSlice, _ header: RecordBatchHeader, _ index: Int, _ leader: LeaderReplica
+        _ records: BufferSlice, _ header: RecordBatchHeader, _ index: Int, _ leader: LeaderReplica,
+        refusal: ProduceAnswer? = nil
     ) {
         let partition = parts[index].partition
         let append = TransactionalAppend(
@@ -253,6 +264,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             switch confirmation {
             case .refused(let code): parts[index].setAnswer(ProduceAnswer(code))
             case .confirmed(let requirement):
+                if let refusal { return parts[index].setAnswer(refusal) }
                 do throws(ReplicaError) {
                     try self.append(
                         records, index, try owner.core.leader(of: partition),
