@@ -1,5 +1,10 @@
 import KafkaProtocol
 
+private let registryDenial = """
+    {"error_code":40301,"message":"User:ANONYMOUS needs the permission Write on the topic 'events' \
+    for the subject 'events-value'."}
+    """
+
 /// What Kafka answers to a caller without any permission (KafkaApis, ControllerApis, and `getErrorResponse`
 /// of the requests), for the newest version of each request in `SampleRequests` and as `summary` writes it.
 /// Nil: the API needs no permission.
@@ -74,7 +79,7 @@ let deniedAnswers: [APIKey: String?] = [
     .deleteShareGroupState: "results[partitions[errorCode=31]]",
     .readShareGroupStateSummary: "results[partitions[errorCode=31]]",
     .commitRemoteLog: "errorCode=31", .scrub: "errorCode=31", .readReplica: "errorCode=31",
-    .readSchemas: "errorCode=31",
+    .readSchemas: "errorCode=31", .schemaRegistry: "status=403 body\(Array(registryDenial.utf8))",
     .alterPartition: "errorCode=31", .assignReplicasToDirs: "errorCode=31", .updateRaftVoter: "errorCode=31",
     .vote: "errorCode=31", .beginQuorumEpoch: "errorCode=31", .endQuorumEpoch: "errorCode=31",
     .fetchSnapshot: "errorCode=31", .brokerRegistration: "errorCode=31",

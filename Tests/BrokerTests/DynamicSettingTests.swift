@@ -78,6 +78,10 @@ struct DynamicSettingTests {
     private static let elsewhere = [
         "unclean.leader.election.enable", "leader.replication.throttled.replicas",
         "follower.replication.throttled.replicas", "dmq.balancer.exclude",
+        // SystemTests/test_schema_registry.py sets these on a running broker.
+        "confluent.key.schema.validation", "confluent.value.schema.validation",
+        "confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
+        "dmq.schema.validation.checks", "dmq.schema.validation.action", "dmq.schema.registry.writer",
     ]
 
     /// Of brokers, and of topics for the last two. They show only on a node with a store.
