@@ -7,9 +7,14 @@ internal import TextFormats
 enum RegistryEndpoint {
     private static let contentType = "application/vnd.schemaregistry.v1+json"
 
+    /// Other paths below `/v1` are meant for `/api/v1`, and get that hint.
+    fileprivate static func owns(_ parts: [String]) -> Bool {
+        parts.first == "v1" ? parts == ["v1", "metadata", "id"] : RegistryRoute.isRoot(parts.first ?? "")
+    }
+
     /// Nil for a path that is not the registry's.
     static func find(_ method: String, _ parts: [String]) -> Endpoint? {
-        guard let root = parts.first, RegistryRoute.isRoot(root) else { return nil }
+        guard let root = parts.first, owns(parts) else { return nil }
         let begin: @Sendable (Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> = {
             call throws(RequestRefusal) in try pass(call, parts)
         }
@@ -50,7 +55,7 @@ extension RequestRefusal {
     /// The answer in the form that the clients of a path expect.
     func answer(at path: String) -> HTTPAnswer {
         var answer = answer
-        guard let root = path.split(separator: "/").first, RegistryRoute.isRoot(String(root)) else {
+        guard RegistryEndpoint.owns(path.split(separator: "/").map { String($0) }) else {
             return answer
         }
         answer.body = RegistryResponse.failure(status: status, code: status, "\(message) \(hint)").body
