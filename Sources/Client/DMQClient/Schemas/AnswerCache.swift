@@ -1,7 +1,7 @@
 internal import Base
 
 /// Remembers answers that do not change. Tasks that need the same one share a call, and a failure is not
-/// remembered. Any thread.
+/// remembered. It is thread-safe.
 final class AnswerCache<Key: Hashable & Sendable, Answer: Sendable>: Sendable {
     private typealias Waiter = PendingResult<Result<Answer, any Error>>
 

@@ -3,8 +3,8 @@ internal import Base
 internal import SchemaFormat
 internal import TextFormats
 
-/// The Avro schemas in dmq's schema registry, reached over a client's connections. It remembers the schemas
-/// of records, so share it among serdes. Any thread.
+/// The Avro schemas in dmq's schema registry, reached over a client's connections. It caches schemas by
+/// their IDs, so serializers and deserializers should share one instance. It is thread-safe.
 ///
 /// Calls throw a `Refusal` or a `ClientError`.
 public final class SchemaRegistry: Sendable {

@@ -1,8 +1,8 @@
 internal import SchemaFormat
 internal import TextFormats
 
-/// The rules for objects. A property that only one schema lists is compared with what the other allows under
-/// that name: anything (open content), nothing (closed), or what a schema describes (partially open).
+/// The compatibility rules for objects. If only one schema lists a property, the other schema's content model
+/// decides: an open one allows any value, a closed one none, and a partially open one those of a subschema.
 struct ObjectRules {
     /// The object of the reader or of the writer.
     private struct Side {

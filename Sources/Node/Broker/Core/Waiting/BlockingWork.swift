@@ -29,7 +29,7 @@ enum BlockingResource: Hashable, Sendable {
     case metadataSnapshots
     /// The processor, for the balancer's plans.
     case planning
-    /// The processor, for replays of `_schemas` and for look-ups, which must not queue behind the next.
+    /// The processor, for replays of `_schemas` and for look-ups, which must not wait for `schemaChecks`.
     case schemaState
     /// The processor, for parsing and comparing the schemas of calls.
     case schemaChecks
