@@ -109,7 +109,11 @@ public final class Controller {
 
     /// When `tick` must be called next, in nanoseconds of the monotonic clock; nil if no timer is pending.
     public var nextDeadlineNanoseconds: UInt64? {
-        var deadline = (quorum.nextDeadline ?? repair.due).map { UInt64(max(0, $0.wholeNanoseconds)) }
+        var deadline = (quorum.nextDeadline ?? repair.due).map { (due: Duration) -> UInt64 in
+            // A timer that fired a fraction of a nanosecond early would find nothing to do, and fire again.
+            let whole = UInt64(max(0, due.wholeNanoseconds))
+            return .nanoseconds(whole) < due ? whole + 1 : whole
+        }
         if let other = endpoint.nextDeadlineNanoseconds { deadline = min(deadline ?? other, other) }
         if let other = nextVoterDeadline { deadline = min(deadline ?? other, other) }
         return deadline

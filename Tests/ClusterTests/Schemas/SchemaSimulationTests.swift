@@ -12,20 +12,27 @@ struct SchemaSimulationTests {
         .stallDisk, .moveLeader,
     ]
 
+    private func runWithFaults(_ seed: UInt64) throws -> SchemaHistory {
+        let simulation = try ClusterSimulation(seed: seed, faults: Self.faults)
+        let history = SchemaHistory(simulation)
+        let site = ClusterSite(servers: simulation.servers, client: try SimulatedClient(150, simulation))
+        simulation.visitor = site.client
+        simulation.hasFewClients = true
+        simulation.makeMoreClients = { [unowned simulation] in try SchemaWriter.three(simulation, history) }
+        if let failure = simulation.run(faultMilliseconds: 5_000, then: { try history.check(at: site) }) {
+            Issue.record("\(simulation.report(failure, eventCount: 30))")
+        }
+        return history
+    }
+
+    @Test("The controller's timer does not fire before a deadline with a fraction of a nanosecond")
+    func fractionalDeadline() throws { #expect(try !runWithFaults(1034).confirmed.isEmpty) }
+
     @Test("No confirmed schema changes its ID, and no two incompatible versions both get in")
     func faults() throws {
         var (confirmedCount, refusedCount) = (0, 0)
         for seed in Seeds.range(debug: 2, release: 12) {
-            let simulation = try ClusterSimulation(seed: seed, faults: Self.faults)
-            let history = SchemaHistory(simulation)
-            let site = ClusterSite(servers: simulation.servers, client: try SimulatedClient(150, simulation))
-            simulation.visitor = site.client
-            simulation.hasFewClients = true
-            simulation.makeMoreClients = { [unowned simulation] in try SchemaWriter.three(simulation, history)
-            }
-            if let failure = simulation.run(faultMilliseconds: 5_000, then: { try history.check(at: site) }) {
-                Issue.record("\(simulation.report(failure, eventCount: 30))")
-            }
+            let history = try runWithFaults(seed)
             confirmedCount += history.confirmed.count
             refusedCount += history.refusedCount
         }
