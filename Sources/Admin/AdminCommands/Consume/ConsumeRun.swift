@@ -44,11 +44,7 @@ final class ConsumeRun {
         while !range.isDone && !printer.isDone {
             do {
                 guard let records = try await consumer.fetch(milliseconds: Self.waitMilliseconds) else {
-                    for (partition, error) in try await consumer.outages(
-                        ofMilliseconds: options.timeoutMilliseconds)
-                    {
-                        range.leave(partition, error)
-                    }
+                    try await range.review(consumer, outageMilliseconds: options.timeoutMilliseconds)
                     continue
                 }
                 range = try await show(records, range)

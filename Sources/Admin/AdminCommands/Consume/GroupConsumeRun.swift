@@ -100,8 +100,7 @@ final class GroupConsumeRun {
             } else if range == nil {
                 try await reporter.look(at: consumer)
             } else {
-                let outages = try await consumer.outages(ofMilliseconds: options.timeoutMilliseconds)
-                for (partition, error) in outages { range?.leave(partition, error) }
+                try await range?.review(consumer, outageMilliseconds: options.timeoutMilliseconds)
             }
             if clock.monotonicNanoseconds() - lastCommit >= Self.commitNanoseconds { try await commit() }
             // New partitions are assigned when the group rebalances.

@@ -45,7 +45,8 @@ struct ReadingRange {
             }
             self.positions[partition] = start
             if start < end {
-                starts[partition] = .offset(start)
+                // Retention may move the log's start before the first fetch.
+                starts[partition] = start == begin && position != .offset(start) ? .earliest : .offset(start)
                 ends[partition] = end
             }
         }
@@ -54,6 +55,17 @@ struct ReadingRange {
     /// Notes that a partition was read up to an offset.
     mutating func advance(_ partition: TopicPartition, to position: Offset) {
         if let end = ends[partition], position >= end { ends[partition] = nil }
+    }
+
+    /// After a wait without records, ends the partitions that are unavailable, or whose records were deleted.
+    mutating func review(_ consumer: Consumer, outageMilliseconds: Int64) async throws {
+        for (partition, error) in try await consumer.outages(ofMilliseconds: outageMilliseconds) {
+            leave(partition, error)
+        }
+        let fetched = try await consumer.positions()
+        for (partition, lag) in try await consumer.lag() where lag == 0 {
+            if let position = fetched[partition] { advance(partition, to: position) }
+        }
     }
 
     /// Gives up a partition.

@@ -17,6 +17,10 @@ struct AssignedPartition {
     /// The topic and the leader epoch in which the log last had the records before the position.
     var validation: (topicID: TopicID, leaderEpoch: LeaderEpoch)?
     var start: StartPosition
+    /// Whether a fetch has succeeded.
+    var hasFetched = false
+    /// The last offset that a look-up had found, and that the log no longer had at the fetch.
+    private var expiredStart: Offset?
     /// The leader is being asked for the position, or whether it is valid.
     var isResolving = false
     /// Since when the metadata has had an older leader epoch than the position.
@@ -44,6 +48,25 @@ struct AssignedPartition {
         (position, epoch) = (place.offset, place.epoch)
         validation = nil
         isAheadSince = nil
+    }
+
+    /// Forgets the position, so that `start` is looked up.
+    mutating func restart(at start: StartPosition) {
+        (self.start, position, epoch) = (start, nil, .none)
+        // The response to a validation that is in flight is ignored.
+        isResolving = false
+    }
+
+    /// Looks the start up again if retention has come between its look-up and the first fetch. The reader then
+    /// gets the same records as if it had begun a moment later.
+    mutating func retryStart(expiredAt offset: Offset) -> Bool {
+        switch start {
+        case .offset, .latest: return false
+        case .earliest, .last, .timestamp:
+            if hasFetched || exchange(&expiredStart, with: offset) == offset { return false }
+            restart(at: start)
+            return true
+        }
     }
 
     /// Whether the leader of an epoch may lack records before the position. Epochs of a deleted topic say

@@ -9,11 +9,7 @@ extension Fetcher {
         guard let start = configuration.resetPosition else {
             return fail(partition, .positionOutOfRange(partition, offset))
         }
-        assigned[partition]?.position = nil
-        assigned[partition]?.epoch = .none
-        // The response to a validation that is in flight is ignored.
-        assigned[partition]?.isResolving = false
-        assigned[partition]?.start = start
+        assigned[partition]?.restart(at: start)
     }
 
     /// Looks up the offsets of start positions.

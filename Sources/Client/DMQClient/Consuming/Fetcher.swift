@@ -312,11 +312,14 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         _ answer: Answer<FetchResponse>
     ) -> Bool {
         if data.errorCode == .none {
+            assigned[partition]?.hasFetched = true
             assigned[partition]?.backoff = nil
             guard let range = data.records?.range, !range.isEmpty else { return false }
             enqueueRecords(data, records: range, partition, entry, answer)
         } else if data.errorCode == .offsetOutOfRange {
-            reset(partition, entry.offset)
+            if assigned[partition]?.retryStart(expiredAt: entry.offset) != true {
+                reset(partition, entry.offset)
+            }
         } else {
             let error = refusal(answer.node, "\(partition)", data.errorCode)
             if error.isRetriable || data.errorCode == .fencedLeaderEpoch {
