@@ -46,7 +46,7 @@ final class CallDecoder {
     private var now: UInt64 { call.server.timeSource.monotonicNanoseconds() }
 
     static func namesSchema(_ record: Record) -> Bool {
-        RecordPart.allCases.contains { framed($0, of: record) != nil }
+        RecordPart.allCases.contains { FramedPayload($0, of: record) != nil }
     }
 
     /// The parts that name a schema. They have errors once the decoder is exhausted.
@@ -54,13 +54,15 @@ final class CallDecoder {
         guard isExhausted else { return RecordPart.allCases.compactMap { decode($0, of: record) } }
         let error = SchemaError.beyondLimit("this request has decoded all that it may; use a lower limit")
         return RecordPart.allCases.compactMap { part in
-            Self.framed(part, of: record).map { DecodedPart(part: part, id: $0.id, content: .failure(error)) }
+            FramedPayload(part, of: record).map {
+                DecodedPart(part: part, id: $0.id, content: .failure(error))
+            }
         }
     }
 
     /// Nil if the part names no schema.
     func decode(_ part: RecordPart, of record: Record) -> DecodedPart? {
-        guard let framed = Self.framed(part, of: record) else { return nil }
+        guard let framed = FramedPayload(part, of: record) else { return nil }
         let began = now
         defer { nanoseconds += now - began }
         if !decoder.knows(framed.id) {
@@ -75,14 +77,6 @@ final class CallDecoder {
         } catch {
             return DecodedPart(part: part, id: framed.id, content: .failure(error))
         }
-    }
-
-    private static func framed(_ part: RecordPart, of record: Record) -> FramedPayload? {
-        guard let bytes = part == .key ? record.key : record.value else { return nil }
-        let framed = FramedPayload(bytes, header: record.headers.last { $0.name == part.headerName }?.value)
-        // Small binary numbers begin with zeros, and no schema has such an ID.
-        if case .number(...0)? = framed?.id { return nil }
-        return framed
     }
 
     /// A failure of the registry does not fail the request, whose records are of use also as bytes.

@@ -40,7 +40,7 @@ public enum MetadataBatch {
             let value = try record.encoded(version)
             builder.append(timestamp: timestamp, key: nil, value: value.span.bytes)
         }
-        return finish(builder)
+        return builder.finishUncompressed()
     }
 
     /// Encodes control records as one batch.
@@ -54,15 +54,7 @@ public enum MetadataBatch {
             let (key, value) = (record.encodedKey(), record.encodedValue())
             builder.append(timestamp: timestamp, key: key.span.bytes, value: value.span.bytes)
         }
-        return finish(builder)
-    }
-
-    private static func finish(_ builder: RecordBatchBuilder) -> [UInt8] {
-        do {
-            return try builder.finish(compressor: Compressor())
-        } catch {
-            invariantFailed("a metadata batch without compression cannot be written: \(error)")
-        }
+        return builder.finishUncompressed()
     }
 
     /// Calls `body` with each record of a batch, in order.

@@ -5,6 +5,23 @@
 public enum RecordBatch {
     typealias Field = RecordBatchHeader.Field
 
+    /// Calls `body` with each batch and its header. It does not verify checksums.
+    /// - Throws: also if the bytes end within a batch.
+    public static func forEachBatch(
+        in batches: RawSpan, _ body: (RawSpan, RecordBatchHeader) throws(RecordBatchError) -> Void
+    ) throws(RecordBatchError) {
+        var position = 0
+        while position < batches.byteCount {
+            let rest = batches.extracting(droppingFirst: position)
+            let header = try RecordBatchHeader(parsing: rest)
+            guard header.byteCount <= rest.byteCount else {
+                throw .truncated(have: rest.byteCount, need: header.byteCount)
+            }
+            try body(rest.extracting(first: header.byteCount), header)
+            position += header.byteCount
+        }
+    }
+
     /// Sets where the batch stands in the log and under which leader. The CRC does not cover either field.
     public static func assign(baseOffset: Offset, leaderEpoch: LeaderEpoch, in batch: inout MutableRawSpan) {
         store(baseOffset.rawValue, at: Field.baseOffset, in: &batch)

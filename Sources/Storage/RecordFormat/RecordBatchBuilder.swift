@@ -192,6 +192,14 @@ public struct RecordBatchBuilder: Sendable {
         return writer.bytes
     }
 
+    /// The batch of a builder without a codec, whose caller has limited its size.
+    public func finishUncompressed() -> [UInt8] {
+        guard codec == .none, let batch = try? finish(compressor: Compressor()) else {
+            invariantFailed("a batch of \(byteCount) bytes with the codec \(codec) cannot be built as it is")
+        }
+        return batch
+    }
+
     /// Appends the batch to `writer`. On an error `writer` holds a part of it.
     public func finish(compressor: Compressor, into writer: inout ByteWriter) throws(CompressionError) {
         if records.byteCount > Compressor.maximumByteCount { throw .tooLarge(byteCount: records.byteCount) }

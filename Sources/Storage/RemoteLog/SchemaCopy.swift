@@ -61,19 +61,11 @@ public struct SchemaLog: Sendable {
     /// Verifies whole batches, and adds their records.
     public mutating func append(batches: RawSpan) throws(RecordBatchError) {
         let decompressor = Decompressor()
-        var position = 0
-        while position < batches.byteCount {
-            let rest = batches.extracting(droppingFirst: position)
-            let header = try RecordBatchHeader(parsing: rest)
-            guard header.byteCount <= rest.byteCount else {
-                throw .truncated(have: rest.byteCount, need: header.byteCount)
-            }
-            let batch = rest.extracting(first: header.byteCount)
+        try RecordBatch.forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
             try RecordBatch.validate(batch, header: header)
             if !header.attributes.isControl {
                 records += try RecordBatch.records(of: batch, header: header, decompressor: decompressor)
             }
-            position += header.byteCount
         }
     }
 

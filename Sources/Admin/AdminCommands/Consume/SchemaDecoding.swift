@@ -32,12 +32,7 @@ final class SchemaDecoding {
 
     /// Nil if the part is null, or names no schema.
     func decode(_ part: RecordPart, of record: Record, in partition: TopicPartition) async -> Outcome? {
-        let header = record.headers.last { $0.key.elementsEqual(part.headerName.utf8) }
-        guard let bytes = part == .key ? record.key : record.value,
-            let framed = FramedPayload(bytes, header: header?.value)
-        else { return nil }
-        // No schema has such an ID, but small numbers of eight bytes begin like this.
-        if case .number(...0) = framed.id { return nil }
+        guard let framed = FramedPayload(part, of: record) else { return nil }
         do throws(SchemaError) {
             if !decoder.knows(framed.id) { try await fetch(framed.id) }
             return Outcome(id: framed.id, json: .success(try decoder.json(of: framed)))

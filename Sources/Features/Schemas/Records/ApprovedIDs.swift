@@ -21,7 +21,7 @@ public struct ApprovedIDs: Sendable {
         let (checksKeys, checksValues) = (rule.key != nil, rule.value != nil)
         var isCovered = true
         do throws(RecordBatchError) {
-            try forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
+            try RecordBatch.forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
                 var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
                 while isCovered, let record = try cursor.next() {
                     if checksKeys, let key = record.key, !keyCheck.accepts(key, of: record) {

@@ -22,7 +22,7 @@ public struct BatchValidation: Sendable {
         var values = rule.value.map { PartValidation(part: .value, strategy: $0, rule: rule, state: state) }
         var index: Int32 = 0
         do throws(RecordBatchError) {
-            try forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
+            try RecordBatch.forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
                 // The log refuses a batch that was damaged on its way, with an error that producers retry.
                 guard RecordBatch.checksum(of: batch) == header.crc else { return }
                 var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)

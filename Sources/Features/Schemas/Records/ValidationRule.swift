@@ -33,19 +33,3 @@ extension RecordView {
         return found
     }
 }
-
-/// Calls `body` for each batch in `batches`.
-func forEachBatch(
-    in batches: RawSpan, _ body: (RawSpan, RecordBatchHeader) throws(RecordBatchError) -> Void
-) throws(RecordBatchError) {
-    var position = 0
-    while position < batches.byteCount {
-        let rest = batches.extracting(droppingFirst: position)
-        let header = try RecordBatchHeader(parsing: rest)
-        guard header.byteCount <= rest.byteCount else {
-            throw .truncated(have: rest.byteCount, need: header.byteCount)
-        }
-        try body(rest.extracting(first: header.byteCount), header)
-        position += header.byteCount
-    }
-}

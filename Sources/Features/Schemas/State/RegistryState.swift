@@ -104,7 +104,7 @@ public struct RegistryState: Sendable {
     /// - Parameter end: the offset that the log was read up to. Compaction may have left no batch there.
     public mutating func replay(_ batches: [UInt8], upTo end: Offset? = nil) throws(RecordBatchError) {
         let decompressor = Decompressor()
-        try forEachBatch(in: batches.span.bytes) { batch, header throws(RecordBatchError) in
+        try RecordBatch.forEachBatch(in: batches.span.bytes) { batch, header throws(RecordBatchError) in
             try RecordBatch.validate(batch, header: header)
             for record in try RecordBatch.records(of: batch, header: header, decompressor: decompressor)
             where record.offset >= endOffset && !header.attributes.isControl {

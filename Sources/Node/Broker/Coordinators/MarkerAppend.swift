@@ -34,9 +34,7 @@ final class MarkerAppend: ProduceWaiter {
         builder.append(
             timestamp: Timestamp(core.lane.timeSource.wallClockMilliseconds()),
             key: record.key.span.bytes, value: value.span.bytes)
-        guard let batch = try? builder.finish(compressor: Compressor()) else {
-            return reply(.unknownServerError)
-        }
+        let batch = builder.finishUncompressed()
         do throws(ReplicaError) {
             let leader = try core.leader(of: partition)
             let appended = try leader.append(

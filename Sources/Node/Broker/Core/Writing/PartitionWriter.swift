@@ -137,9 +137,6 @@ final class PartitionWriter: @unchecked Sendable {
             next.record.offset = Offset(Int64(number))
             builder.append(next.record)
         }
-        guard let bytes = try? builder.finish(compressor: Compressor()) else {
-            invariantFailed("a batch without compression could not be built")
-        }
-        return Batch(bytes: bytes, recordCount: Int(builder.recordCount))
+        return Batch(bytes: builder.finishUncompressed(), recordCount: Int(builder.recordCount))
     }
 }

@@ -159,9 +159,7 @@ final class RegistryWriter {
             builder.append(
                 Record(offset: Offset(Int64(number)), timestamp: now, key: record.key, value: record.value))
         }
-        guard let batch = try? builder.finish(compressor: Compressor()) else {
-            invariantFailed("a batch without compression could not be built")
-        }
+        let batch = builder.finishUncompressed()
         LeaderClient(broker: broker).append(batch, to: SchemaTopic.partition, at: end) {
             [self] code, offset in
             if code == .none { return finish(.decided(change.response)) }

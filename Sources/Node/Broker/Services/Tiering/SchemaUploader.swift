@@ -108,12 +108,7 @@ final class SchemaUploader {
 
     private func read(_ version: Version, from offset: Offset) {
         ask(version.request(from: offset)) { [self] response in
-            var (next, position) = (offset, 0)
-            while position < response.batches.count,
-                let header = Self.header(in: response.batches, at: position)
-            {
-                (next, position) = (header.nextOffset, position + header.byteCount)
-            }
+            let next = Self.endOffset(of: response.batches) ?? offset
             batches += response.batches
             guard batches.count <= SchemaCopy.maximumByteCount else {
                 return fail("has more than \(SchemaCopy.maximumByteCount >> 20) MiB; save it with dmq backup")
@@ -124,8 +119,11 @@ final class SchemaUploader {
         }
     }
 
-    private static func header(in batches: [UInt8], at position: Int) -> RecordBatchHeader? {
-        try? RecordBatchHeader(parsing: batches.span.bytes.extracting(droppingFirst: position))
+    private static func endOffset(of batches: [UInt8]) -> Offset? {
+        var end: Offset?
+        // The upload reports a damaged batch.
+        try? RecordBatch.forEachBatch(in: batches.span.bytes) { end = $1.nextOffset }
+        return end
     }
 
     private func upload(_ version: Version) {
