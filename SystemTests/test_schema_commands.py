@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import urllib.request
 
 import pytest
@@ -238,7 +239,7 @@ def test_settings_are_shown_set_and_reset(run):
 
 def test_the_topic_of_another_registry_is_taken_over_and_given_back(run, address):
     assert "no topic _schemas" in run("schema take-over", status=1)
-    run("topic create _schemas --config cleanup.policy=compact")
+    run("topic create _schemas -c cleanup.policy=compact -c unclean.leader.election.enable=true")
     other = Consumer({"bootstrap.servers": address, "group.id": "schema-registry"})
     other.subscribe(["_schemas"])
     eventually(lambda: other.poll(0.05) or other.assignment())
@@ -249,6 +250,8 @@ def test_the_topic_of_another_registry_is_taken_over_and_given_back(run, address
     undoing = run("schema take-over").split("to undo this: dmq ")[1]
     run("schema register s", AVRO)
     assert "already" in run("schema take-over")
+    assert re.search(r"unclean.leader.election.enable +false", run("config list --topic _schemas"))
+    assert "only one partition" in run("topic alter _schemas --partitions 2", status=1)
     noop = 'produce _schemas --null --key {"keytype":"NOOP","magic":0}'
     assert "dmq's schema registry writes this topic" in run(noop, "\n", 1)
     assert "dmq.schema.registry.writer=external on it\n" in run("topic delete _schemas", status=1)

@@ -8,6 +8,10 @@ public enum SchemaTopic {
     public static let writerSetting = "dmq.schema.registry.writer"
     public static let ownWriter = "broker"
 
+    /// The settings that make dmq the writer, and keep an election from losing confirmed schemas.
+    public static let ownSettings: [String: String] = [
+        writerSetting: ownWriter, "unclean.leader.election.enable": "false",
+    ]
     /// The key in the cluster's metadata that has the highest ID, so that no ID returns if records are lost.
     public static let highestIDKey = "dmq.schemas.highest-id"
 

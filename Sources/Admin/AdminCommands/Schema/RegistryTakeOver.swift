@@ -32,7 +32,8 @@ enum RegistryTakeOver {
                 try await checkSafety(partitionCount, group: command.text("group"), admin)
             }
             try await admin.alterSettings(
-                of: .topic(topic), [(setting, .set(SchemaTopic.ownWriter))], onlyValidates: command.isDryRun)
+                of: .topic(topic), SchemaTopic.ownSettings.map { ($0.key, .set($0.value)) },
+                onlyValidates: command.isDryRun)
         }
         if command.flag("json") {
             return try output.json { json in

@@ -1,6 +1,7 @@
 public import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
+internal import RecordFormat
 
 /// Adds partitions to topics. Each topic succeeds or fails independently.
 public struct CreatePartitions: MutatingCommand {
@@ -85,6 +86,10 @@ public struct CreatePartitions: MutatingCommand {
         if image.mirrors.isReadOnly(topic.id), !isFromMirror {
             throw CommandRefusal(
                 .policyViolation, "topic \(topic.name) is mirrored; add partitions at its source")
+        }
+        if topic.name == SchemaTopic.name, image.ownsSchemaTopic, !isFromMirror {
+            throw CommandRefusal(
+                .policyViolation, "the schema registry uses only one partition of \(topic.name)")
         }
         let present = Int32(topic.partitions.count)
         guard growth.partitionCount > present else {

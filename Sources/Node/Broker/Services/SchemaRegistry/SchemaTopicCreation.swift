@@ -8,9 +8,8 @@ internal import Schemas
 /// Creates `_schemas` for the first change.
 enum SchemaTopicCreation {
     /// These do not follow the broker's defaults, which may trade safety for speed.
-    private static let settings: [String: String?] = [
-        SchemaTopic.writerSetting: SchemaTopic.ownWriter, "cleanup.policy": "compact",
-        "dmq.ack.durability": "synced", "unclean.leader.election.enable": "false",
+    private static let settings: [String: String] = [
+        "cleanup.policy": "compact", "dmq.ack.durability": "synced",
         "compression.type": "producer", "max.message.bytes": "\(16 << 20)", "segment.bytes": "\(64 << 20)",
     ]
 
@@ -20,7 +19,7 @@ enum SchemaTopicCreation {
         let topic = CreateTopics.NewTopic(
             name: SchemaTopic.name, partitionCount: 1,
             replicationFactor: InternalTopics.initialFactor(-1, broker.core),
-            configuration: settings)
+            configuration: settings.merging(SchemaTopic.ownSettings) { $1 })
         broker.controller.send(CreateTopics(topics: [topic]), on: broker.core.lane) { result in
             done(CreateTopics.refusal(in: result))
         }
