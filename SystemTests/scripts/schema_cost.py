@@ -9,9 +9,11 @@ import contextlib
 import json
 import os
 import random
+import shutil
 import tempfile
 import time
 import urllib.request
+from collections import deque
 from collections.abc import Iterator
 from statistics import median
 from typing import Any
@@ -31,7 +33,8 @@ PAYLOADS = IDS | {"dmq.schema.validation.checks": "payload"}
 @contextlib.contextmanager
 def node(program: str, folder: str) -> Iterator[Any]:
     with tempfile.TemporaryDirectory(dir=folder) as directory:
-        cluster = Cluster(program, directory, ["dmq.log.level=error"])
+        # The way in which a program came into the page cache changes its resident size, so each is copied.
+        cluster = Cluster(shutil.copy(program, directory), directory, ["dmq.log.level=error"])
         cluster.start()
         try:
             yield cluster.brokers[0]
@@ -107,7 +110,7 @@ def main() -> None:
     parser.add_argument("--directory", default="/var/tmp", help="on the disk to measure")
     parser.add_argument("--versions", type=int, default=100_000)
     parser.add_argument("--records", type=int, default=300_000)
-    parser.add_argument("--repeat", type=int, default=7)
+    parser.add_argument("--repeat", type=int, default=12)
     options = parser.parse_args()
 
     def run(program: str, measure: Any, *arguments: object) -> Any:
@@ -127,13 +130,17 @@ def main() -> None:
         if codec == "none":
             sides["payloads"] = (options.program, PAYLOADS)
             sides |= {"other build": (options.other, {})} if options.other else {}
-        runs = [
-            [run(program, produce, settings, codec, options.records) for program, settings in sides.values()]
-            for _ in range(options.repeat)
-        ]
-        for index, name in enumerate(sides):
-            cost, idle = (median(results[index][column] for results in runs) for column in (0, 1))
-            ratio = median(results[index][0] / results[0][0] for results in runs)
+        runs: list[dict[str, tuple[float, float]]] = []
+        for turn in range(options.repeat):
+            # A run inherits the disk's and the kernel's state, so no side has a fixed place.
+            order = deque(sides.items())
+            order.rotate(turn)
+            runs.append(
+                {name: run(path, produce, rule, codec, options.records) for name, (path, rule) in order}
+            )
+        for name in sides:
+            cost, idle = (median(results[name][column] for results in runs) for column in (0, 1))
+            ratio = median(results[name][0] / results["no validation"][0] for results in runs)
             print(
                 f"{codec:5} {name:14} {cost:5.2f} CPU s/GB, ratio {ratio:.2f}; idle {idle:.1f} MiB",
                 flush=True,
