@@ -54,6 +54,12 @@ def send(producer, topic, value, **more):
     return errors[0] and errors[0].code()
 
 
+def commit(producer, topic, values):
+    for value in values:
+        producer.produce(topic, value)
+    producer.commit_transaction(PATIENCE_SECONDS)
+
+
 def read(settings, topic, count):
     with Consumer(settings | {"group.id": "readers", "enable.auto.commit": False}) as consumer:
         consumer.assign([TopicPartition(topic, 0, 0)])
@@ -346,6 +352,20 @@ def test_transaction_with_a_refused_record_can_be_aborted(system):
     producer.produce("orders", framed(good, b"last"))
     producer.commit_transaction(PATIENCE_SECONDS)
     assert read(cluster.client_settings, "orders", 1)[0].value() == framed(good, b"last")
+
+
+def test_commit_fails_promptly_if_a_batch_in_flight_is_refused(system):
+    cluster = Cluster(system, voters=1)
+    create(cluster, "orders", VALIDATED)
+    good = registry(cluster).register_schema("orders-value", avro())
+    for number, ids in enumerate([(good, 99, good), (99, good)]):
+        settings = {"transactional.id": f"t{number}", "batch.num.messages": 1}
+        producer = Producer(cluster.client_settings | settings)
+        producer.init_transactions(PATIENCE_SECONDS)
+        producer.begin_transaction()
+        with pytest.raises(KafkaException) as caught:
+            commit(producer, "orders", map(framed, ids))
+        assert caught.value.args[0].code() != KafkaError._TIMED_OUT
 
 
 def test_probes_and_empty_logins_of_other_clients_are_answered(system):

@@ -99,6 +99,7 @@ PAGES = {
     "operating/installation": ("install machine1 127.0.0.1:PORT0", ""),
     "operating/quotas": ("dmq server", ""),
     "using/queues": ("", ""),
+    "using/schemas": ("dmq server", ""),
     "operating/disks": ("""
         mkdir disk1 disk2
         dmq server --listen 127.0.0.1:PORT0 --set log.dirs=$PWD/disk1,$PWD/disk2/dmq
