@@ -57,8 +57,8 @@ struct AssignedPartition {
         isResolving = false
     }
 
-    /// Looks the start up again if retention has come between its look-up and the first fetch. The reader then
-    /// gets the same records as if it had begun a moment later.
+    /// Looks the start up again if retention has come between its look-up and the first fetch. The reader
+    /// then gets the same records as if it had begun a moment later.
     mutating func retryStart(expiredAt offset: Offset) -> Bool {
         switch start {
         case .offset, .latest: return false
