@@ -69,6 +69,24 @@ import Testing
         expectLimit("heap limit") { try violation(record, of: parse("{'pattern':'^(a|b)*$'}")) }
     }
 
+    @Test("small records can meet many alternatives, and a pattern without an anchor")
+    func smallRecords() throws {
+        let countries = try parse("{'items':{'oneOf':[\(list(250) { "{'const':'\($0)'}" })]}}")
+        #expect(try violation("[\(list(250) { "'\($0)'" })]", of: countries) == nil)
+        #expect(try violation("'\(repeated("x", 300)) a@b'", of: parse(#"{'pattern':'\\S+@\\S+'}"#)) == nil)
+    }
+
+    @Test(
+        "a valid pattern that PCRE2 cannot match fails only when it is used",
+        arguments: [
+            #"\\p{InCyrillic}"#, #"[^\\uD800-\\uDFFF]"#, ".{1,100000}", "([a-z]|1){1,40000}", "(?<=a+)b",
+        ])
+    func unmatchablePatterns(pattern: String) throws {
+        let schema = try parse("{'pattern':'\(pattern)'}")
+        #expect(try schema.incompatibilities(reading: schema, policy: .strict) == [])
+        expectLimit("cannot be checked") { try violation("'a'", of: schema) }
+    }
+
     @Test("large enums and unique items stay within the linear budget")
     func largeSets() throws {
         let values = list(10_000) { "[\($0)]" }

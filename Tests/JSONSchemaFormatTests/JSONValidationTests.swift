@@ -62,6 +62,8 @@ import TextFormats
 
     static let patterns: [(pattern: String, found: String, missed: String)] = [
         ("b+", "abc", "ac"),
+        (#"^\p{Alnum}[\P{Digit}-]$"#, "1a", "a1"),
+        (#"^\p{IsLatin}\p{IsLetter}$"#, "éя", "яé"),
         ("^a$", "a", #"a\n"#),
         ("^.$", "😀", "ab"),
         (#"^\d$"#, "7", #"\u0667"#),

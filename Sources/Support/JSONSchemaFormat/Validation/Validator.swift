@@ -19,8 +19,9 @@ final class Validator {
 
     init(_ graph: SchemaGraph, byteCount: Int) {
         self.graph = graph
-        budget = Budget(
-            for: "checking the record", stepCount: SchemaLimits.stepCount(forByteCount: byteCount))
+        // Also a short value can meet hundreds of alternatives, or a pattern that takes quadratic time.
+        let stepCount = SchemaLimits.stepCount(forByteCount: byteCount) + 2_000 * min(byteCount, 1_000)
+        budget = Budget(for: "checking the record", stepCount: stepCount)
     }
 
     func validate(_ value: OrderedJSON) throws(SchemaError) {

@@ -13,6 +13,10 @@ final class Pattern: @unchecked Sendable {
     /// PCRE2 compiles to at most 64 KiB, which a longer pattern would hardly fit.
     private static let maximumByteCount = 16 << 10
 
+    /// PCRE2's errors for what other engines match: a large count, large code, a look-behind of variable
+    /// length, an unknown property, and a surrogate. Producers must be able to register such a schema.
+    private static let restrictions: Set<Int32> = [105, 120, 125, 147, 173]
+
     let source: String
     private let compiled: dmq_pattern
 
@@ -31,13 +35,19 @@ final class Pattern: @unchecked Sendable {
         try budget.spend(translation.compilationStepCount)
         self.source = source
         compiled = dmq_pattern_compile(translation.text, translation.text.utf8.count, translation.reach)
-        if compiled.code == nil { throw .invalidSchema("\(refusal): \(Self.message(compiled.error))") }
-        try budget.spend(compiled.byte_count)
+        guard compiled.code != nil || Self.restrictions.contains(compiled.error) else {
+            throw .invalidSchema("\(refusal): \(Self.message(compiled.error))")
+        }
+        try budget.spend(compiled.code == nil ? Self.maximumByteCount : compiled.byte_count)
     }
 
     deinit { dmq_pattern_free(compiled) }
 
     func occurs(in text: String, budget: Budget) throws(SchemaError) -> Bool {
+        guard compiled.code != nil else {
+            throw .beyondLimit(
+                "the pattern \(quotedText(source)) cannot be checked: \(Self.message(compiled.error))")
+        }
         try budget.spend(reading: text)
         var stepsLeft = budget.stepsLeft
         let result = dmq_pattern_search(compiled, text, text.utf8.count, Self.heapKibibytes, &stepsLeft)

@@ -1,5 +1,5 @@
 /// Rewrites a regular expression of ECMA-262, the dialect of JSON Schema, where PCRE2 would read it
-/// differently. Java's `(?i)` and `\Q...\E` work too, because schemas of Java programs have them.
+/// differently. Java's `(?i)`, `\Q...\E` and properties work too, for the schemas of Java programs.
 struct PatternTranslation {
     private(set) var text = ""
     /// The largest minimum of a repetition, such as 8 for `a{8,20}`.
@@ -20,6 +20,11 @@ struct PatternTranslation {
     private static let categories: NameDictionary<String> = [
         "Letter": "L", "Lowercase_Letter": "Ll", "Uppercase_Letter": "Lu", "Mark": "M", "Number": "N",
         "Decimal_Number": "Nd", "digit": "Nd", "Punctuation": "P", "Symbol": "S", "Separator": "Z",
+    ]
+
+    /// The classes of ASCII that only Java writes as properties.
+    private static let posixClasses: NameSet = [
+        "Alnum", "Blank", "Cntrl", "Digit", "Graph", "Print", "Punct", "XDigit",
     ]
 
     init(_ source: String) {
@@ -104,9 +109,18 @@ struct PatternTranslation {
         case "p" where skip("{"), "P" where skip("{"):
             let name = Self.string(rest.prefix { $0 != "}" })
             rest.removeFirst(name.unicodeScalars.count)
-            return "\\\(letter){\(Self.categories[name] ?? name)\(skip("}") ? "}" : "")"
+            return skip("}") ? property(name, letter) : "\\\(letter){"
         default: return "\\\(letter)"
         }
+    }
+
+    private func property(_ name: String, _ letter: Unicode.Scalar) -> String {
+        if Self.posixClasses.contains(name) {
+            let member = "[:\(letter == "P" ? "^" : "")\(name.lowercased()):]"
+            return isInClass ? member : "[\(member)]"
+        }
+        let bare = name.hasPrefix("Is") ? String(name.dropFirst(2)) : name
+        return "\\\(letter){\(Self.categories[bare] ?? bare)}"
     }
 
     private mutating func quotation() -> String {
