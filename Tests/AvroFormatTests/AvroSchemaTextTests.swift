@@ -93,6 +93,6 @@ struct AvroSchemaTextTests {
 
     @Test("a mistake is named with its place", arguments: mistakes)
     func mistake(text: String, expected: String) {
-        #expect(refusal { try schema(text) }.contains(expected))
+        #expect(refusal { try schema(text).checkAsNew() }.contains(expected))
     }
 }

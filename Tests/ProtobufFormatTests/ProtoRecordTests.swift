@@ -106,6 +106,7 @@ struct ProtoRecordTests {
 
     @Test(arguments: [
         ("", "does not begin with message indexes"), ("01", "does not begin with message indexes"),
+        ("04 00 00", "no message with the index 0"),
         ("02 02", "no message with the index 1"), ("00 00", "field number 0"), ("00 0e", "wire type 6"),
         ("00 7b 74", "wire type 4"), ("00 7b", "within a group"), ("00 48 80", "within a number"),
         ("00 48 80 80 80 80 80 80 80 80 80 80 00", "too many bytes"), ("00 1a 01 00", "within a number"),

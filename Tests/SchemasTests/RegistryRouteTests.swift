@@ -136,6 +136,30 @@ import Testing
         #expect(registry.register("s", "", #""ruleSet":{"domainRules":[{"name":"r"}]}"#) == "4")
     }
 
+    @Test("A look-up prefers the version with the same contract, and metadata can name a version")
+    func contractVersions() {
+        func stating(_ number: Int) -> String {
+            #""metadata":{"properties":{"confluent:version":"\#(number)"}}"#
+        }
+        registry.register("s", #""int""#)
+        #expect(registry.register("s", #""int""#, stating(1)) == "1")
+        for _ in 1...2 { #expect(registry.register("s", #""int""#, stating(2)) == "2") }
+        #expect(registry("POST subjects/s", body(#""int""#), field: "version") == "1")
+        registry.register("t", #""long""#, #""version":1"#)
+        #expect(registry("GET subjects/t/metadata?key=confluent:version&value=1", field: "id") == "3")
+    }
+
+    @Test("A name that Avro does not allow can be imported and used, but not registered")
+    func misspelledNames() {
+        let schema = #"{"type":"record","name":"R","fields":[{"name":"user-id","type":"int"}]}"#
+        #expect(registry.register("s", schema) == "42201")
+        registry("PUT mode", #"{"mode":"IMPORT"}"#)
+        #expect(registry.register("s", schema, #""id":9"#) == "9")
+        registry("DELETE mode")
+        #expect(registry.register("s", schema) == "9")
+        #expect(registry.register("s", #"{"type":"record","name":"R","fields":[]}"#) == "10")
+    }
+
     @Test("The version -1 makes an old schema the latest, and the metadata follows the number")
     func renumbering() {
         registry.register(
@@ -158,6 +182,8 @@ import Testing
             ("PUT config", #"{"compatibility":"x"}"#, "42203"), ("PUT mode", "{}", "42204"),
             ("PUT config", #"{"defaultRuleSet":{}}"#, "42205"), ("GET subjects/:.c:x/versions", "", "42205"),
             ("GET schemas/ids/1?subject=:.c:", "", "42205"), ("GET contexts/.c/subjects", "", "42205"),
+            ("DELETE mode?recursive=true", "", "42205"), ("GET schemas?ruleType=CEL", "", "42205"),
+            ("POST associations:batchGet", "", "42205"),
             ("POST associations", "", "42205"), ("GET subjects/a\nb/versions", "", "42208"),
         ])
     func errors(line: String, body: String, code: String) {

@@ -22,6 +22,7 @@ public struct AvroSchema: ParsedSchema {
     /// The outermost types of the references, which the canonical form only names.
     private let referenced: Set<TypeIndex>
     private let textByteCount: Int
+    private let misspelling: SchemaError?
 
     public init(_ text: String, references: [ReferencedSchema] = []) throws(SchemaError) {
         var parser = SchemaParser()
@@ -42,8 +43,11 @@ public struct AvroSchema: ParsedSchema {
             throw error.schemaError()
         }
         self.referenced = referenced
+        misspelling = parser.misspelling
         textByteCount = references.reduce(text.utf8.count) { $0 + $1.text.utf8.count }
     }
+
+    public func checkAsNew() throws(SchemaError) { if let misspelling { throw misspelling } }
 
     public func text(_ form: SchemaForm) -> String {
         var printer = SchemaPrinter(

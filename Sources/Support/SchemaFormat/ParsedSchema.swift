@@ -7,6 +7,9 @@ public protocol ParsedSchema: Sendable {
     /// - Parameter references: the direct and indirect ones, each once and after those that it uses.
     init(_ text: String, references: [ReferencedSchema]) throws(SchemaError)
 
+    /// Refuses what other registries hold from earlier times, but no new schema may have.
+    func checkAsNew() throws(SchemaError)
+
     func text(_ form: SchemaForm) -> String
 
     /// The reasons why a reader with this schema cannot read all that was written with `writer`; at most
@@ -35,6 +38,8 @@ public protocol ParsedSchema: Sendable {
 }
 
 extension ParsedSchema {
+    public func checkAsNew() throws(SchemaError) {}
+
     public func selector(ofMessage name: String?) throws(SchemaError) -> [UInt8] { [] }
 }
 

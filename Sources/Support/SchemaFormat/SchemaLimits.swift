@@ -1,4 +1,4 @@
-/// The limits of schemas and their records. docs/using/schemas.md states them for users.
+/// The limits of schemas and their records. The manual states them for users.
 public enum SchemaLimits {
     /// The size of one schema's text. Confluent's registry stores no larger one by default.
     public static let textByteCount = 1 << 20

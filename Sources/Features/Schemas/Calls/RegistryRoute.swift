@@ -63,6 +63,7 @@ public struct RegistryRoute: Sendable {
     /// Features of Confluent's registry that are refused, by the first part of their paths.
     private static let unserved: [String: String] = [
         "contexts": "contexts", "associations": "associations", "associations:batch": "associations",
+        "associations:batchGet": "associations", "associations:batchMutate": "associations",
         "exporters": "exporters", "dek-registry": "encryption keys", "catalog": "the catalog",
     ]
 

@@ -48,6 +48,7 @@ struct CompatibilityCheck {
     func problems(of new: SubmittedSchema, with versions: [SubjectVersion]? = nil) throws(RegistryError)
         -> [String]
     {
+        try RegistryError.translating(try new.parsed.checkAsNew())
         let (level, source) = (configuration.level, new.source)
         if level == .unchecked { return [] }
         for version in (versions ?? state.subjects[subject] ?? []).reversed() where !version.isDeleted {

@@ -8,9 +8,17 @@ extension SchemaSource {
 
     func property(_ name: String) -> String? { metadata?["properties"]?[name].map { $0.text ?? $0.printed } }
 
-    /// The source with `versionProperty` replaced, if it has one. Nil removes it.
+    /// The version that the metadata names.
+    var statedNumber: String? { property(Self.versionProperty) }
+
+    /// The metadata for comparisons, in which neither the version nor an empty object counts.
+    var unnumberedMetadata: ArraySlice<UInt8> {
+        (statedNumber == nil ? self : numbered(nil)).metadataBytes.dropFirst()
+    }
+
+    /// The source with this value of `versionProperty`. Nil removes it.
     func numbered(_ number: Int?) -> SchemaSource {
-        guard property(Self.versionProperty) != nil, let fields = metadata?.fields else { return self }
+        let fields = metadata?.fields ?? OrderedFields()
         var (properties, changed, result) = (OrderedFields(), OrderedFields(), self)
         if let number { properties.add(.text("\(number)"), named: Self.versionProperty) }
         for (name, value) in fields["properties"]?.fields ?? OrderedFields()

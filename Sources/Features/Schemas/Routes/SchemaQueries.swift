@@ -10,6 +10,9 @@ enum SchemaQueries {
     private static let pageByteCount = 32 << 20
 
     static func all(_ view: RegistryView) throws(RegistryError) -> RegistryResponse {
+        if view.call.values("ruleType").contains(where: { !$0.isEmpty }) {
+            throw .notServed("the search by ruleType")
+        }
         let count: Int = view.call.flag("latestOnly") ? 1 : .max
         let versions = try view.listedSubjects().flatMap {
             ((try? view.versions(of: $0)) ?? []).suffix(count)

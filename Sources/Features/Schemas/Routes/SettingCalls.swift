@@ -63,6 +63,9 @@ enum SettingCalls {
 
     static func resetMode(_ view: RegistryView) throws(RegistryError) -> RegistryOutcome {
         let subject = try scope(view)
+        if subject == nil, view.call.flag("recursive") {
+            throw .notServed("recursive; delete the mode of each subject")
+        }
         guard let own = view.state.ownMode(of: subject) else {
             return try unchanged(subject, describe(.readWrite))
         }

@@ -62,26 +62,38 @@ struct SubmittedSchema {
         var source = given
         source.metadata = given.metadata ?? latest?.metadata
         source.ruleSet = given.ruleSet ?? latest?.ruleSet
-        return source.numbered(nextNumber)
+        return source.statedNumber != nil || version != nil || wantsLatest
+            ? source.numbered(nextNumber) : source
     }
 
-    /// The newest of these versions that has this schema.
+    /// The newest of these versions that has this schema. One whose data contract has further parts is the
+    /// second choice.
     /// - Parameter isLookUp: the order of Avro's properties does not count, which code generators change.
     func match(in versions: [SubjectVersion], isLookUp: Bool = false) -> SubjectVersion? {
-        let candidates = versions.suffix(wantsLatest ? 1 : .max)
+        // Metadata with the next number asks for a new version.
+        if id == nil, given.statedNumber == "\(nextNumber)" { return nil }
+        let asked = versions.suffix(wantsLatest ? 1 : .max)
+        let candidates: [SubjectVersion] = asked.filter { !hasSameParts($0) } + asked.filter(hasSameParts)
         if let found = match(in: candidates, form) { return found }
         return isLookUp && given.type == .avro ? match(in: candidates, .normalized) : nil
     }
 
-    private func match(in versions: ArraySlice<SubjectVersion>, _ form: SchemaForm) -> SubjectVersion? {
+    private func hasSameParts(_ version: SubjectVersion) -> Bool {
+        let other = version.schema.source
+        return (other.metadata == nil) == (given.metadata == nil)
+            && (other.ruleSet == nil) == (given.ruleSet == nil)
+            && other.statedNumber == given.statedNumber
+    }
+
+    private func match(in versions: [SubjectVersion], _ form: SchemaForm) -> SubjectVersion? {
         let text = parsed.text(form)
         let hash = SchemaGUID(hashing: Array(text.utf8))
-        let (metadata, rules) = (given.numbered(nil).metadataBytes, given.ruleBytes)
+        let (metadata, rules) = (given.unnumberedMetadata, given.ruleBytes)
         return versions.last { candidate in
             let schema = candidate.schema
             guard id ?? schema.id == schema.id, version ?? candidate.key.number == candidate.key.number,
                 schema.source.type == given.type,
-                metadata.isEmpty || metadata == schema.source.numbered(nil).metadataBytes,
+                given.metadata == nil || metadata == schema.source.unnumberedMetadata,
                 rules.isEmpty || rules == schema.source.ruleBytes
             else { return false }
             if schema.source.references == given.references {

@@ -47,6 +47,10 @@ struct BranchSearch {
                 others.append(Candidate(branch: branch, value: value, isLikely: !union.hasAlternatives))
             }
         }
+        // A float takes any number, but may round it.
+        if let index = likely.firstIndex(where: { types[union.parts[$0.branch]].kind == .float }) {
+            likely.append(likely.remove(at: index))
+        }
         return preferred + likely + others
     }
 

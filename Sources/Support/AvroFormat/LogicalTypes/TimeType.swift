@@ -55,18 +55,11 @@ public struct TimeType: Sendable, Equatable {
         }
     }
 
-    /// Reads the forms of `CalendarTime`. A time with a zone is converted to UTC.
+    /// A timestamp is converted to UTC. The other types have no zone, and keep the date and time as written.
     func number(of text: String) -> Int64? {
-        // CalendarTime would take a number in quotes for milliseconds, whatever the unit is.
-        guard Int64(text) == nil,
-            let milliseconds = CalendarTime.milliseconds(form == .timeOfDay ? "1970-01-01T" + text : text)
-        else { return nil }
-        let time = text.utf8.drop { $0 != UInt8(ascii: ":") }
-        let behindPoint = time.drop { !".,".utf8.contains($0) }.dropFirst()
-        let fraction: [UInt8] = behindPoint.map { $0 &- UInt8(ascii: "0") }.prefix { $0 < 10 }
-        let padded: [UInt8] = fraction + repeatElement(0, count: 9)
-        let rest: Int128 = padded[3..<9].reduce(0) { 10 * $0 + Int128($1) }
-        return number(ofNanoseconds: Int128(milliseconds) * Self.millisecond + rest)
+        guard let time = WrittenTime(form == .timeOfDay ? "1970-01-01T" + text : text) else { return nil }
+        let milliseconds = Int128(form == .timestamp ? time.milliseconds : time.localMilliseconds)
+        return number(ofNanoseconds: milliseconds * Self.millisecond + Int128(time.extraNanoseconds))
     }
 
     /// Rounds down to the unit.

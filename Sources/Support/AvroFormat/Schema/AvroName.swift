@@ -31,16 +31,16 @@ struct AvroName: Hashable, Sendable {
 
     /// Checks the name of a type, a field or a symbol. The specification allows only ASCII, but registries
     /// hold what Java accepted: letters of all scripts, and any namespace.
-    static func checkSpelling(_ text: String) throws(Refusal) {
-        try checkLength(text)
+    static func misspelling(of text: String) -> Refusal? {
         let scalars = text.unicodeScalars
         guard let first = scalars.first, isLetter(first),
             scalars.allSatisfy({ isLetter($0) || $0.properties.generalCategory == .decimalNumber })
         else {
-            throw Refusal(
+            return Refusal(
                 "the name \(quotedText(text)) must consist of letters, digits and _, "
                     + "and not begin with a digit")
         }
+        return nil
     }
 
     static func checkLength(_ text: String) throws(Refusal) {

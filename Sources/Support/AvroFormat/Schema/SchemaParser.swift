@@ -11,6 +11,8 @@ struct SchemaParser {
     private var undefined: [TypeIndex: Refusal] = [:]
     /// The fields around the current type, the outermost first.
     private var path: [String] = []
+    /// The first name of the last text that Avro does not allow.
+    private(set) var misspelling: SchemaError?
 
     private static let primitives: [AvroType] = AvroType.Kind.primitives.map { AvroType($0) }
     /// Java drops these attributes from types that have no use for them.
@@ -23,6 +25,7 @@ struct SchemaParser {
 
     mutating func parse(_ text: String) throws(Refusal) -> TypeIndex {
         let json = try Self.json(text)
+        misspelling = nil
         let root: TypeIndex
         do {
             root = try type(json, in: "", depth: 0)
@@ -31,6 +34,18 @@ struct SchemaParser {
         }
         if let first = undefined.min(by: { $0.key < $1.key }) { throw first.value }
         return root
+    }
+
+    /// Tolerates names such as `user-id`, but none that JSON or a message would have to escape.
+    private mutating func noteSpelling(_ name: String) throws(Refusal) {
+        try AvroName.checkLength(name)
+        guard let refusal = AvroName.misspelling(of: name) else { return }
+        if name.isEmpty || name != escapingControls(name)
+            || name.utf8.contains(where: { $0 < 0x20 || #""\"#.utf8.contains($0) })
+        {
+            throw refusal
+        }
+        if misspelling == nil { misspelling = located(refusal).schemaError() }
     }
 
     private static func json(_ text: String) throws(Refusal) -> OrderedJSON {
@@ -136,7 +151,7 @@ struct SchemaParser {
         _ kind: AvroType.Kind, _ attributes: Attributes, in namespace: String, depth: Int
     ) throws(Refusal) -> TypeIndex {
         let name = try AvroName(attributes.text("name"), in: attributes["namespace"]?.text ?? namespace)
-        try AvroName.checkSpelling(name.simple)
+        try noteSpelling(name.simple)
         if name.namespace.isEmpty, Self.primitive(name.simple) != nil {
             throw Refusal("\(quotedText(name.simple)) is the name of a primitive type")
         }
@@ -183,7 +198,7 @@ struct SchemaParser {
             indexes = try Self.indexes(of: definition.fields.map(\.name), "the record has the field")
         case .enum:
             definition.symbols = try attributes.names("symbols")
-            for symbol in definition.symbols { try AvroName.checkSpelling(symbol) }
+            for symbol in definition.symbols { try noteSpelling(symbol) }
             indexes = try Self.indexes(of: definition.symbols, "the enum has the symbol")
             definition.defaultSymbol = attributes["default"]?.text
             if let symbol = definition.defaultSymbol, indexes[symbol] == nil {
@@ -206,7 +221,7 @@ struct SchemaParser {
         guard let fields = json.fields else { throw Refusal("a field must be an object") }
         let attributes = Attributes(fields: fields, owner: "field")
         let name = try attributes.text("name")
-        try AvroName.checkSpelling(name)
+        try noteSpelling(name)
         path.append(name)
         let type = try type(attributes.required("type"), in: namespace, depth: depth)
         let word = attributes["order"] == nil ? "ascending" : try attributes.text("order")

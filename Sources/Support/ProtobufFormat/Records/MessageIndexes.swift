@@ -46,7 +46,7 @@ struct MessageIndexes {
     }
 
     private func select(_ index: Int, from types: [Int]) throws(SchemaError) -> Int {
-        guard index < types.count else {
+        guard index < types.count, !pool.messages[types[index]].isMapEntry else {
             throw .invalidData("the schema has no message with the index \(index)")
         }
         return types[index]

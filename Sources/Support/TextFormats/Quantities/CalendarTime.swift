@@ -4,8 +4,7 @@ public enum CalendarTime {
 
     /// Reads milliseconds since 1970, or a date as `TimeText` does; nil for times that are relative to now.
     public static func milliseconds(_ text: String) -> Int64? {
-        if let number = Int64(text) { return number }
-        return (try? TypedText(text, expected: "")).flatMap { try? TimeText.calendarTime($0) }
+        Int64(text) ?? WrittenTime(text)?.milliseconds
     }
 
     /// Midnight in UTC; nil for a date that does not exist.

@@ -23,13 +23,13 @@ public enum TimeText {
             if overflows { throw .tooLarge(limit: "\(Int64.max) ms") }
             return time
         }
-        return try calendarTime(typed)
+        return try calendarTime(typed).milliseconds
     }
 
     /// Reads a date with or without a time, not one that is relative to now.
-    static func calendarTime(_ text: TypedText) throws(QuantityError) -> Int64 {
+    static func calendarTime(_ text: TypedText) throws(QuantityError) -> WrittenTime {
         var reader = CalendarTimeReader(text: text)
-        return try reader.milliseconds()
+        return try reader.read()
     }
 
     /// Seconds since 1970, as `date +%s` prints them, perhaps with a fraction.
@@ -81,6 +81,7 @@ private struct CalendarTimeReader {
     private var day: Int64?
     /// Milliseconds since midnight.
     private var time: Int64?
+    private var extraNanoseconds: Int64 = 0
     private var isAfternoon: Bool?
     /// Minutes east of Greenwich.
     private var zone: Int64?
@@ -95,7 +96,7 @@ private struct CalendarTimeReader {
 
     private var malformed: QuantityError { .malformed(expected: TimeText.expected) }
 
-    mutating func milliseconds() throws(QuantityError) -> Int64 {
+    mutating func read() throws(QuantityError) -> WrittenTime {
         while let next = text.next {
             if TypedText.isDigit(next) {
                 try takeNumber()
@@ -116,7 +117,7 @@ private struct CalendarTimeReader {
         return try combined()
     }
 
-    private func combined() throws(QuantityError) -> Int64 {
+    private func combined() throws(QuantityError) -> WrittenTime {
         guard let month, let day else {
             throw time == nil ? malformed : .incompleteTime(reason: "the date is missing")
         }
@@ -130,7 +131,8 @@ private struct CalendarTimeReader {
             // 12 AM is midnight, 12 PM is noon.
             time = time % (12 * 3_600_000) + (isAfternoon ? 12 * 3_600_000 : 0)
         }
-        return start + time - (zone ?? 0) * 60_000
+        return WrittenTime(
+            localMilliseconds: start + time, extraNanoseconds: extraNanoseconds, zoneMinutes: zone ?? 0)
     }
 
     /// Takes the next number: a year, a day, a whole date, or a time.
@@ -199,8 +201,9 @@ private struct CalendarTimeReader {
         if parts.count == 3, isFraction, text.consumeCharacter(".") || text.consumeCharacter(",") {
             let fraction = text.takeDigits()
             guard fraction.count <= 9 else { throw malformed }
-            // Cut to milliseconds.
-            time += number((fraction + Array("00".utf8)).prefix(3))
+            let padded: [UInt8] = Array(fraction) + "00000000".utf8
+            time += number(padded[..<3])
+            extraNanoseconds = number(padded[3..<9])
         }
         self.time = time
     }
