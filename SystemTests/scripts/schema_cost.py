@@ -34,7 +34,7 @@ PAYLOADS = IDS | {"dmq.schema.validation.checks": "payload"}
 def node(program: str, folder: str) -> Iterator[Any]:
     with tempfile.TemporaryDirectory(dir=folder) as directory:
         # The way in which a program came into the page cache changes its resident size, so each is copied.
-        cluster = Cluster(shutil.copy(program, directory), directory, ["dmq.log.level=error"])
+        cluster = Cluster(shutil.copy(program, directory), f"{directory}/data", ["dmq.log.level=error"])
         cluster.start()
         try:
             yield cluster.brokers[0]
