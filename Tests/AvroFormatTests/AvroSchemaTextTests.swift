@@ -78,7 +78,7 @@ struct AvroSchemaTextTests {
         (record(field("a", "'strng'")), "define the type 'strng'; did you mean 'string'?"),
         (record(field("a", "'array'", "'items':'int'")), "R.a: the type array needs an object"),
         (record(field("a", record("{'name':'b'}", name: "S"))), "R.a.b: the field has no 'type'"),
-        (record(field("a-b", "'int'")), "R: the name 'a-b' must consist of"),
+        (record(field("", "'int'")), "R: the name '' must consist of"),
         (record(field("a", "'int'"), field("a", "'int'")), "has the field 'a' twice"),
         (record(field("a", "'int'", "'order':'up'")), "ascending, descending or ignore"),
         (record(field("a", fixed(1)), field("b", fixed(2))), "R.b: the type 'F' has two different"),
@@ -93,6 +93,12 @@ struct AvroSchemaTextTests {
 
     @Test("a mistake is named with its place", arguments: mistakes)
     func mistake(text: String, expected: String) {
-        #expect(refusal { try schema(text).checkAsNew() }.contains(expected))
+        #expect(refusal { try schema(text) }.contains(expected))
+    }
+
+    @Test("a name with a hyphen is read, but refused in a new schema")
+    func misspelling() throws {
+        let stored = try schema(record(field("a-b", "'int'")))
+        #expect(refusal { try stored.checkAsNew() }.contains("R: the name 'a-b' must consist of"))
     }
 }
