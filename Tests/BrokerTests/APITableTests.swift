@@ -68,6 +68,7 @@ extension APITable {
         .allocateProducerIDs: .cluster(.clusterAction), .alterPartition: .cluster(.clusterAction),
         .commitRemoteLog: .cluster(.clusterAction),
         .scrub: .cluster(.clusterAction).or(.cluster(.describe)), .readReplica: .cluster(.clusterAction),
+        .setAside: .cluster(.describe),
         .schemaRegistry: .topic(.describe), .readSchemas: .cluster(.clusterAction),
         .assignReplicasToDirs: .cluster(.clusterAction), .envelope: .cluster(.clusterAction),
         .getTelemetrySubscriptions: .everyone, .pushTelemetry: .everyone, .coordinate: .cluster(.describe),

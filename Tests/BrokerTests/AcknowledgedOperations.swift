@@ -51,6 +51,8 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .envelope, .reportLoad, .readReplica, .readSchemas,
         // Without damage. SystemTests/test_damage.py kills a node that has given records up.
         .scrub,
+        // Without set-aside records. SetAsideTests cuts the power after a discard.
+        .setAside,
         // Without a second cluster. Its commits are those of OffsetCommit.
         .mirrorProgress,
         // Refused while there is no authentication.

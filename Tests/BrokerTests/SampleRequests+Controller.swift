@@ -36,6 +36,7 @@ extension SampleRequests {
         try visitAll(visitor) { _ in
             ScrubRequest(operation: ScrubOperation.start.rawValue, includesPeers: true)
         }
+        try visitAll(visitor) { _ in SetAsideRequest() }
         try visitAll(visitor) { _ in ReadReplicaRequest(topicID: topicID) }
         try visitAll(visitor) { _ in Self.registration }
         try visitAll(visitor) { _ in ReadSchemasRequest(topicID: topicID) }

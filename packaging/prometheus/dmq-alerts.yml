@@ -29,6 +29,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot repair damaged files"
+      - alert: DmqRecordsSetAside
+        expr: dmq_set_aside_losses > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} had to go on without acknowledged records"
       - alert: DmqDamageFound
         # Not increase(): a node finds missing files at its start, before the first scrape.
         expr: >-

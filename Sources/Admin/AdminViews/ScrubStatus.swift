@@ -93,6 +93,12 @@ extension ScrubResponse.Node {
     fileprivate var report: NodeIntegrity {
         var report = NodeIntegrity(node: nodeID)
         report.damage = damage.filter { !$0.isInBucket }.map(\.report)
+        report.setAsideByteCount = setAsideBytes
+        report.losses = losses.map {
+            RecordLoss(
+                TopicPartition(topic: $0.topic, partition: $0.partitionIndex), reason: $0.reason,
+                keptCount: $0.recordCount)
+        }
         report.repairedCount = Int(repairedCount)
         report.repairAge = repairs.last.flatMap { age(of: $0.timeMilliseconds) }
         report.passAge = age(of: finishedTimeMilliseconds)

@@ -44,6 +44,18 @@ struct StoredBatches {
         return found
     }
 
+    /// The headers of up to `count` batches by their base offsets, and the offsets that they account for.
+    func headers(from offset: Offset, count: Int) async throws -> (
+        offsets: Range<Offset>, headers: [Offset: RecordBatchHeader]
+    ) {
+        var (headers, end) = ([Offset: RecordBatchHeader](), offset)
+        try await read(from: offset) { header, _ in
+            (headers[header.baseOffset], end) = (header, max(end, header.nextOffset))
+            return headers.count < count && end < offsets.upperBound
+        }
+        return (offset..<end, headers)
+    }
+
     /// Where two logs begin to differ. That is where the copy has ended, unless the former source has lost
     /// records in its outage and got others in their place.
     func commonEnd(with other: StoredBatches, atMost copiedEnd: Offset) async throws -> Offset {

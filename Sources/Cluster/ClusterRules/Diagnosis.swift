@@ -31,6 +31,7 @@ public struct Diagnosis: Sendable {
         examinePartitions(isVisible)
         // Damage comes late, because it must not pass for the cause of a node's other problems.
         for report in facts.integrity { problems += Finding.ofDamage(report, isVisible: isVisible) }
+        problems += facts.integrity.compactMap { Finding.ofLosses($0, isVisible: isVisible) }
         if let finding = Finding.ofOverdueScrubs(facts.integrity) { addCause(finding) }
         for finding in facts.blockers { addCause(finding) }
         if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }

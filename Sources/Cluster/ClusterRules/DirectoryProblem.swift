@@ -66,9 +66,10 @@ extension Finding {
                 "\(name) has lost \(count) record\(count == 1 ? "" : "s"), committed or possibly committed, "
                     + "that a new leader lacked",
                 remedy:
-                    "the broker's log names the partitions; produce the records again, or restore a backup")
+                    "dmq set-aside list shows what is kept of them, and the broker's log names the partitions"
+            )
         case .strays(let byteCount):
-            let size = byteCount < 10 << 20 ? "\((byteCount + 1023) >> 10) KiB" : "\(byteCount >> 20) MiB"
+            let size = sizeText(byteCount)
             return Finding(
                 .advice, .disk,
                 "\(name) keeps \(size) in stray folders, which the metadata do not give to this broker",

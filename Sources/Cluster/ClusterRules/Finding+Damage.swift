@@ -78,12 +78,16 @@ extension Finding {
 }
 
 extension NodeIntegrity {
-    /// Half a sentence for each node that has repaired files, and one about the age of the last passes.
+    /// Half a sentence for each node that has repaired files or set records aside, and one about the last
+    /// passes.
     static func notes(_ reports: [NodeIntegrity]) -> [String] {
         var notes = reports.filter { $0.repairedCount > 0 }.map { report in
             "node \(report.node) has repaired \(report.repairedCount) damaged "
                 + "\(report.repairedCount == 1 ? "file" : "files") since its start"
                 + (report.repairAge.map { ", most recently \(ageText($0)) ago" } ?? "")
+        }
+        notes += reports.filter { $0.setAsideByteCount > 0 && $0.losses.isEmpty }.map {
+            "node \($0.node) keeps \(sizeText($0.setAsideByteCount)) of set-aside records as a precaution"
         }
         if let oldest = reports.compactMap(\.passAge).max() {
             let without = reports.filter { $0.passAge == nil }.map(\.node)

@@ -27,6 +27,9 @@ public struct NodeIntegrity: Sendable {
 
     public let node: Int32
     public var damage: [Damage] = []
+    public var losses: [RecordLoss] = []
+    /// The size of all set-aside records, also of those that are no loss.
+    public var setAsideByteCount: Int64 = 0
     /// The files that were repaired since the node started.
     public var repairedCount = 0
     /// The time since the last repair, and since the end of the last complete pass; nil if there was none.
@@ -47,6 +50,11 @@ public struct NodeIntegrity: Sendable {
 public func offsetText(_ offsets: Range<Offset>) -> String {
     let (first, last) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue - 1)
     return first == last ? "offset \(first)" : "offsets \(first) to \(last)"
+}
+
+/// A rough size for a message: `12 KiB`, `340 MiB`.
+func sizeText(_ byteCount: Int64) -> String {
+    byteCount < 10 << 20 ? "\((byteCount + 1023) >> 10) KiB" : "\(byteCount >> 20) MiB"
 }
 
 /// A rough age for a message: `40 s`, `5 min`, `30 h`, `6 days`.

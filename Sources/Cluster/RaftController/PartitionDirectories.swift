@@ -41,6 +41,15 @@ public struct PartitionDirectories: Sendable {
         guard known.replicas.contains(nodeID) else {
             return .setAside(reason: "node \(nodeID) has no replica of it, but \(known.replicas) have")
         }
-        return .open(settings(topic.name, image.configurations[.topic(topic.name)]), topic.id)
+        var configuration = settings(topic.name, image.configurations[.topic(topic.name)])
+        configuration.isOnlyCopy = image.isOnlyCopy(known, of: topic.id)
+        return .open(configuration, topic.id)
+    }
+}
+
+extension MetadataImage {
+    /// Whether a partition has one replica, and neither a bucket nor the source of a mirror has its records.
+    public func isOnlyCopy(_ partition: PartitionImage, of topicID: TopicID) -> Bool {
+        partition.replicas.count == 1 && remoteLogs.folders[topicID] == nil && !mirrors.isReadOnly(topicID)
     }
 }

@@ -206,7 +206,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             else { throw error }
             // The leader's log starts inside of a batch, because records were deleted. A log with nothing
             // behind that start begins with the whole batch; its start follows the leader's afterwards.
-            try log.truncateFullyAndStart(at: found)
+            try log.truncateFullyAndStart(at: found, because: .retention)
             do { try append() } catch {
                 guard case .awaitsFileWork = error else { throw error }
                 // These records cannot be fetched again: the log now ends below the leader's start.
@@ -216,22 +216,23 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         }
     }
 
-    /// Removes records that the leader does not have (KIP-279, KIP-595). Where this log does not know the
+    /// Where this log parts from the leader's (KIP-279, KIP-595). Where this log does not know the
     /// epoch that the leader named, it goes back to the one before, and the next fetch finds out more.
-    func truncate(to diverging: DivergingEpoch) throws(LogError) {
-        leaderOffsets = nil
+    func commonEndOffset(with diverging: DivergingEpoch) -> Offset {
         let known = log.endOffset(forLeaderEpoch: diverging.epoch)
-        var endOffset = min(known?.endOffset ?? diverging.endOffset, log.logEndOffset)
-        if known == nil || known?.epoch == diverging.epoch { endOffset = min(endOffset, diverging.endOffset) }
-        try cut(to: endOffset)
+        let endOffset = min(known?.endOffset ?? diverging.endOffset, log.logEndOffset)
+        return known == nil || known?.epoch == diverging.epoch
+            ? min(endOffset, diverging.endOffset) : endOffset
     }
 
-    private func cut(to endOffset: Offset) throws(LogError) {
+    /// Removes the records that the leader does not have.
+    func truncate(to endOffset: Offset, because reason: RemovalReason) throws(LogError) {
+        leaderOffsets = nil
         if endOffset < log.logStartOffset {
             // Nothing of this log stays.
-            try log.truncateFullyAndStart(at: endOffset)
+            try log.truncateFullyAndStart(at: endOffset, because: reason)
         } else {
-            try log.truncate(to: endOffset, inBackground: true)
+            try log.truncate(to: endOffset, because: reason, inBackground: true)
         }
         try log.limitPurgedEndOffset()
     }
@@ -240,7 +241,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     /// or the leader has purged tombstones that would have to follow them.
     func startAnew(at leaderLogStart: Offset) throws(LogError) {
         leaderOffsets = nil
-        try log.truncateFullyAndStart(at: leaderLogStart)
+        // The leader of a tiered partition starts where its local records do, so these are not expired.
+        let hasExpired = log.logEndOffset <= leaderLogStart && !log.isTiered
+        try log.truncateFullyAndStart(at: leaderLogStart, because: hasExpired ? .retention : .freshCopy)
         try log.limitPurgedEndOffset()
     }
 }

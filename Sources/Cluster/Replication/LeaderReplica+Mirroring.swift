@@ -55,7 +55,8 @@ extension LeaderReplica {
 
     /// Drops all records and goes on at `offset`, durably. Followers then do the same.
     public func restart(at offset: Offset) throws(LogError) {
-        try log.truncateFullyAndStart(at: offset)
+        try log.truncateFullyAndStart(
+            at: offset, because: offset >= log.logEndOffset ? .retention : .divergence)
         try beginAtLogEnd()
     }
 
@@ -65,7 +66,7 @@ extension LeaderReplica {
         // With a later epoch in the log, the order comes from metadata that are out of date.
         guard offset < log.logEndOffset, log.latestLeaderEpoch ?? .none <= leaderEpoch else { return }
         if offset <= log.logStartOffset { return try restart(at: offset) }
-        try log.truncate(to: offset)
+        try log.truncate(to: offset, because: .divergence)
         try beginAtLogEnd()
     }
 }

@@ -29,7 +29,16 @@ extension ReplicaContext {
     func truncate(_ replica: FollowerReplica, to diverging: DivergingEpoch, now: Duration) throws(LogError) {
         let log = replica.log
         let (start, highWatermark, end) = (log.logStartOffset, log.highWatermark, log.logEndOffset)
-        try replica.truncate(to: diverging)
+        let common = replica.commonEndOffset(with: diverging)
+        let isDoubtful = replica.hasStaleHighWatermark && isElectedUnchecked(replica.assignment.leader)
+        // A leader whose compacted log has no batch of an epoch left names an earlier epoch, and the replica
+        // cuts off more than the leader lacks.
+        let isCompacted = log.configuration.cleanupPolicy.contains(.compact)
+        let kept = max(common, start, isCompacted ? diverging.endOffset : start)
+        let lost = (isDoubtful ? end : highWatermark) - kept
+        let ordinary: RemovalReason = replica.hasStaleHighWatermark ? .divergence : .leaderChange
+        try replica.truncate(
+            to: common, because: lost > 0 && !replica.assignment.isMirrored ? .shorterLeader : ordinary)
         if log.logEndOffset >= end { return }
         let fields = [
             LogField("partition", replica.partition), LogField("leader", replica.assignment.leader),
@@ -38,12 +47,6 @@ extension ReplicaContext {
         ]
         // The source has these records, or the reversal of a mirror has saved them.
         if replica.assignment.isMirrored { return logger.log(.info, "mirrored log truncated", fields) }
-        let isDoubtful = replica.hasStaleHighWatermark && isElectedUnchecked(replica.assignment.leader)
-        // A leader whose compacted log has no batch of an epoch left names an earlier epoch, and the replica
-        // cuts off more than the leader lacks.
-        let isCompacted = log.configuration.cleanupPolicy.contains(.compact)
-        let kept = max(log.logEndOffset, start, isCompacted ? diverging.endOffset : start)
-        let lost = (isDoubtful ? end : highWatermark) - kept
         guard lost > 0 else { return logger.log(.info, "uncommitted records truncated", fields) }
         lostRecords.add(lost, in: log.directory.path, now: now)
         logger.log(

@@ -15,6 +15,7 @@ enum DumpFileKind: Equatable {
     case offsetCheckpoint
     case partitionMetadata
     case metaProperties
+    case setAsideSummary
     case cleanShutdown
     case brokerEpoch
     case quorumState
@@ -34,6 +35,7 @@ enum DumpFileKind: Equatable {
             self = .offsetCheckpoint
         case LogLayout.partitionMetadata: self = .partitionMetadata
         case LogLayout.metaProperties: self = .metaProperties
+        case LogLayout.setAsideSummary: self = .setAsideSummary
         case LogLayout.cleanShutdownMarker: self = .cleanShutdown
         case "quorum-state": self = .quorumState
         case LogLayout.brokerEpochFile: self = .brokerEpoch

@@ -1,6 +1,7 @@
 import LogStorage
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// Shows the small files of a log directory and of a partition, which are read whole.
 struct StateFileDump {
@@ -85,6 +86,13 @@ struct StateFileDump {
             let properties = try MetaProperties(parsing: bytes, path: path)
             return properties.keys.map {
                 line("property", [DumpField("key", $0), DumpField("value", properties[$0] ?? "")])
+            }
+        case .setAsideSummary:
+            guard let properties = try? JavaProperties(parsing: bytes) else {
+                throw .malformed(path: path, line: nil, reason: "it is not a file of properties")
+            }
+            return properties.entries.map {
+                line("property", [DumpField("key", $0.key), DumpField("value", $0.value)])
             }
         case .cleanShutdown:
             let marker = try CleanShutdownMarker(parsing: bytes, path: path)

@@ -4,13 +4,14 @@ import DMQClient
 import KafkaTools
 import SystemIO
 
-/// The program `dmq`: the commands of AdminCommands, and the three that need a broker.
+/// The program `dmq`: the commands of AdminCommands, and those that need a broker.
 enum Program {
     static let commands: [Subcommand] = Subcommand.all(
         server: ServerCommand.command,
         format: Subcommand(description: FormatCommand.description, run: FormatCommand.run),
         recoverQuorum: Subcommand(
             description: RecoverQuorumCommand.description, run: RecoverQuorumCommand.run),
+        adopt: Subcommand(description: AdoptCommand.description, run: AdoptCommand.run),
         program: { description })
 
     static let description: CommandDescription = CommandDescription(

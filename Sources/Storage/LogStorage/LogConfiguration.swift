@@ -101,6 +101,8 @@ public struct LogConfiguration: Sendable, Equatable {
     public var usesReserve = false
     /// Nil unless the topic has `remote.storage.enable`.
     public var remoteTier: RemoteTier?
+    /// Whether neither another replica nor a bucket has the records. Only recovery reads it.
+    public var isOnlyCopy = false
 
     public init() {}
 

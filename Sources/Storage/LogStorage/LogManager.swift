@@ -58,6 +58,10 @@ public final class LogManager: RecoveryPointKeeper {
         if let firstDirtyOffset = checkpoints(of: log)?[log.partition].firstDirtyOffset {
             log.restoreFirstDirtyOffset(firstDirtyOffset)
         }
+        if let end = recovered.contents.olderEndOffset {
+            log.recoveryPointKeeper = self
+            try log.truncate(to: max(end, log.logStartOffset), because: .missingEnd)
+        }
         if !log.damage.isEmpty { try checkpointDamage(of: log) }
         register(log)
         return log
@@ -201,6 +205,9 @@ public final class LogManager: RecoveryPointKeeper {
     // MARK: Periodic maintenance
 
     func note(_ point: RecoveryPoint, of log: PartitionLog) {
+        invariant(
+            point.recoveryPoint <= log.syncedEndOffset,
+            "the recovery point \(point.recoveryPoint) of \(log.path) passes unsynced records")
         let logStartOffset = log.checkpointed.noteLogStart(point.logStartOffset)
         let inventory = log.partition.isRepairable ? LogInventory(of: log, below: point.recoveryPoint) : nil
         checkpoints(of: log)?.update(log.partition) { offsets in
@@ -252,7 +259,9 @@ public final class LogManager: RecoveryPointKeeper {
                         [LogField("path", removal.path), LogField("reason", error)])
                 }
             }
-            for deletion in deletions { store.removeDirectory(deletion.path, of: deletion.directory) }
+            for deletion in deletions {
+                store.removeDirectory(deletion.path, of: deletion.directory, because: .deletedReplica)
+            }
         }
     }
 

@@ -193,6 +193,9 @@ public final class LogStore: Sendable {
     /// The log directories that have not failed.
     public var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
 
+    /// The known stray folders of the log directories that have not failed.
+    public var strayFolders: [StrayFolder] { onlineDirectories.flatMap(\.directory.strays.known) }
+
     /// Checks free space and file descriptors for all log directories; see `LogDirectory.watch`.
     public func watchDirectories() {
         // Some file systems need the disk to report their free space.
@@ -204,13 +207,10 @@ public final class LogStore: Sendable {
     /// Whether any log directory rejects appends for lack of space.
     public var lacksRoom: Bool { directories.contains { $0.directory.lacksRoom } }
 
-    /// Removes the directory of a deleted partition with all its files. A failure is only logged.
-    func removeDirectory(_ path: String, of directory: LogDirectory) {
+    /// Removes the directory of a log with all its files. A failure is only logged.
+    func removeDirectory(_ path: String, of directory: LogDirectory, because reason: RemovalReason) {
         do {
-            for entry in try directory.fileSystem.contents(ofDirectory: path) {
-                try SegmentSwap.removeIfPresent(LogLayout.path(path, entry.name), directory.fileSystem)
-            }
-            try directory.fileSystem.removeDirectory(path)
+            try RecordRemoval(reason, from: path, in: directory).removeFolder()
         } catch {
             logger.log(
                 .warn, "deleted log not removed yet", [LogField("path", path), LogField("reason", error)])

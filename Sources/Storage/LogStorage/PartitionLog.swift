@@ -127,6 +127,7 @@ public final class PartitionLog {
         leaderEpochs = contents.leaderEpochs
         snapshots = ProducerSnapshots(newestOffset: contents.snapshotOffset)
         damage = contents.damage
+        deletedFiles = contents.deletedFiles
         integrity.leftovers = contents.leftovers
         pendingCreation = contents.pendingCreation
         purgedEndOffset = contents.purgedEndOffset
@@ -148,6 +149,7 @@ public final class PartitionLog {
         }
         commitOwner = owner
         owner.log = self
+        checkOffsets()
         followRemoteTier()
         // Add jitter, so that logs created or opened together do not all roll at the same time.
         segments.active.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
@@ -223,6 +225,17 @@ public final class PartitionLog {
     /// The offset at which a segment's written batches should end.
     func endOffset(ofSegment index: Int) -> Offset {
         index == segments.count - 1 ? writtenEndOffset : segments[index + 1].baseOffset
+    }
+
+    /// Asserts the order of the log's offsets, after an operation that has moved several of them.
+    func checkOffsets() {
+        invariant(
+            segments[0].baseOffset <= logStartOffset && logStartOffset <= highWatermark
+                && highWatermark <= writtenEndOffset && syncedEndOffset <= writtenEndOffset
+                && writtenEndOffset <= logEndOffset && segments.active.baseOffset <= writtenEndOffset,
+            "\(path) has the segments \(segments[0].baseOffset) to \(segments.active.baseOffset), the start "
+                + "\(logStartOffset) and the high watermark \(highWatermark), and is synced to "
+                + "\(syncedEndOffset), written to \(writtenEndOffset) and queued to \(logEndOffset)")
     }
 
     /// Advances the high watermark to `offset`, but not beyond `writtenEndOffset`.
@@ -339,6 +352,7 @@ public final class PartitionLog {
             ])
         if directory.failure == nil, startTarget == nil {
             // The disk is full: truncate the unwritten appends. The log continues once there is space.
+            truncations.reason = .neverAcknowledged
             try? cutBack(to: lostFrom)
         }
         observer?.logLostAppends(self, from: lostFrom, because: reason)

@@ -105,6 +105,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case readReplica = 251
     case schemaRegistry = 252
     case readSchemas = 253
+    case setAside = 254
 }
 
 extension APIKey {
@@ -366,6 +367,7 @@ extension APIKey {
         "ReadReplica",  // 251 ReadReplica
         "SchemaRegistry",  // 252 SchemaRegistry
         "ReadSchemas",  // 253 ReadSchemas
+        "SetAside",  // 254 SetAside
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -626,6 +628,7 @@ extension APIKey {
         0...0,  // 251 ReadReplica
         0...0,  // 252 SchemaRegistry
         0...0,  // 253 ReadSchemas
+        0...0,  // 254 SetAside
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -886,5 +889,6 @@ extension APIKey {
         0,  // 251 ReadReplica
         0,  // 252 SchemaRegistry
         0,  // 253 ReadSchemas
+        0,  // 254 SetAside
     ]
 }

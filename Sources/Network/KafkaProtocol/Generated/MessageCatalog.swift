@@ -106,6 +106,7 @@ public enum MessageCatalog {
         ReadReplicaRequest.self,
         SchemaRegistryRequest.self,
         ReadSchemasRequest.self,
+        SetAsideRequest.self,
     ]
 
     /// By API key.
@@ -211,6 +212,7 @@ public enum MessageCatalog {
         ReadReplicaResponse.self,
         SchemaRegistryResponse.self,
         ReadSchemasResponse.self,
+        SetAsideResponse.self,
     ]
 
     /// By name.

@@ -124,7 +124,7 @@ enum LogDirectoryHandlers {
             }, totalBytes: space.total, usableBytes: space.available,
             isCordoned: context.core.logs.cordonedPaths.contains(path))
         answer.troubleCode = opened.directory.trouble?.rawValue
-        let strays = opened.directory.strays.known
+        let strays = opened.directory.strays.known.filter { $0.reason == nil }
         if !strays.isEmpty { answer.strayByteCount = strays.reduce(0) { $0 + $1.byteCount } }
         return answer
     }

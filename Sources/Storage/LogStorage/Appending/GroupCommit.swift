@@ -147,6 +147,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// The next `flush` writes it (synchronously with `AppendMethod.direct`). If `durably` is set, a sync
     /// follows asynchronously.
     func append(_ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false) {
+        invariant(endOffset > queuedEndOffset, "an append does not advance the log end offset")
         if pending.capacity == 0 { reserveRoom() }
         pending.append(slice)
         pendingByteCount += slice.byteCount
@@ -313,6 +314,7 @@ final class GroupCommit: AppendCompletionHandler {
             writeInFlight = nil
             inFlight.removeAll(keepingCapacity: true)
             pendingPosition += Int64(write.byteCount)
+            invariant(write.endOffset <= queuedEndOffset, "a write ends after the log")
             writtenEndOffset = write.endOffset
         case .synced:
             // A blocking sync of the same file may have got this sync's error.

@@ -342,9 +342,8 @@ extension PartitionLog {
             guard error.errno.meansNoSpace || error.meansNoHandle else { throw error }
             // Remove the half-created files. After a truncation their base offset could lie inside another
             // segment, and recovery would take them for a segment of the log.
-            for kind in LogFileKind.allCases where kind != .producerSnapshot {
-                try SegmentSwap.removeIfPresent(place.filePath(kind, logEndOffset), place.fileSystem)
-            }
+            try RecordRemoval(.neverAcknowledged, from: place).removeSegment(
+                logEndOffset, withSnapshot: false)
             try names.sync()
             throw error
         }

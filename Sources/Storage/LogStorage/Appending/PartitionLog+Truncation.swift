@@ -11,6 +11,8 @@ struct Truncations {
     private(set) var startTarget: Offset?
     /// Counts truncations and removals of producer snapshots, which invalidate a checkpoint in progress.
     private(set) var count = 0
+    /// Why the running or the unfinished truncation removes records.
+    var reason = RemovalReason.divergence
 
     var isUnfinished: Bool { cutTarget != nil || startTarget != nil }
 
@@ -43,7 +45,9 @@ extension PartitionLog {
     ///   durable on return.
     /// - Returns: the new log end offset.
     @discardableResult
-    public func truncate(to offset: Offset, inBackground: Bool = false) throws(LogError) -> Offset {
+    public func truncate(
+        to offset: Offset, because reason: RemovalReason = .divergence, inBackground: Bool = false
+    ) throws(LogError) -> Offset {
         finishFileWork()
         try checkChangeable()
         guard offset >= logStartOffset else {
@@ -57,6 +61,7 @@ extension PartitionLog {
             return logEndOffset
         }
         try leaveJournal()
+        try beginRemoval(because: reason)
         let endOffset: Offset
         do { endOffset = try cut(at: offset).endOffset } catch { throw suspect(error) }
         // If the remaining batches end below the log start offset, no readable record is left.
@@ -76,6 +81,12 @@ extension PartitionLog {
             .info, "log truncated",
             [LogField("partition", partition), LogField("logEndOffset", logEndOffset)])
         return logEndOffset
+    }
+
+    private func beginRemoval(because reason: RemovalReason) throws(LogError) {
+        try directory.checkOnline()
+        invariant(commit.journaled?.hasLiveEntries != true, "a replay would undo the truncation of \(path)")
+        truncations.reason = reason
     }
 
     /// The place at which a truncation cuts the log. `endOffset` is the offset after the last remaining
@@ -105,11 +116,12 @@ extension PartitionLog {
         if let failure { throw failure }
     }
 
-    /// Truncates the files and the derived state to `offset`, and starts the file work that makes this
+    /// Truncates the state to `offset`, and starts the file work that cuts the segment and makes all of it
     /// durable. After a failure the next change of the log repeats all steps.
     private func startCut(at offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)
     {
         finishFileWork()
+        let isRepeated = cutTarget != nil
         truncations.beginCut(at: offset)
         do {
             readPositions.removeAll()
@@ -117,12 +129,20 @@ extension PartitionLog {
             let cut = try cut(at: offset)
             copyInProgress?.noteTruncation(to: cut.endOffset)
             let segment = segments[cut.segmentIndex]
-            try removeSegments(from: cut.segmentIndex + 1)
+            let removal = RecordRemoval(truncations.reason, from: place)
+            try removal.recordLoss()
+            try removeSegments(from: cut.segmentIndex + 1, removal)
+            // After a failed attempt the file still has batches that the segment no longer counts.
+            let (base, end) = (segment.baseOffset, isRepeated ? nil : segment.byteCount)
             try segment.truncate(to: cut.endOffset, position: cut.position, configuration: configuration)
             let file = try segment.file()
             try segment.rescanTail(buffer: lane.scanBuffer)
             try finishCut(at: cut.endOffset, in: segment)
-            try syncCut(of: file) { [self] error in
+            let cutFile = { @Sendable in
+                try removal.cut(file, of: base, at: cut.position, end: end)
+                try file.sync(.data)
+            }
+            try syncCut(cutFile) { [self] error in
                 if error != nil { truncations.requireCut(at: offset) }
                 then(error)
             }
@@ -141,14 +161,17 @@ extension PartitionLog {
         snapshots.forget(above: endOffset)
         try rebuildProducers(upTo: endOffset)
         truncations.endCut()
+        checkOffsets()
     }
 
     /// Starts the file work of a truncation. It must end before the removed offsets are reused: recovery
     /// could otherwise find old batches, producer snapshots or leader epochs for them.
-    private func syncCut(of file: any File, then: @escaping (LogError?) -> Void) throws(LogError) {
+    private func syncCut(
+        _ cutFile: @escaping @Sendable () throws -> Void, then: @escaping (LogError?) -> Void
+    ) throws(LogError) {
         let (endOffset, epochs) = (logEndOffset, leaderEpochs)
         let work = { @Sendable (place: LogPlace) in
-            try file.sync(.data)
+            try cutFile()
             try place.removeSnapshots(above: endOffset)
             if epochs.isDirty { try place.write(epochs) }
         }
@@ -158,13 +181,16 @@ extension PartitionLog {
         }
     }
 
-    /// Deletes all records and restarts the log, empty, at `offset`. For a follower whose leader has no
+    /// Removes all records and restarts the log, empty, at `offset`. For a follower whose leader has no
     /// earlier records.
-    public func truncateFullyAndStart(at offset: Offset) throws(LogError) {
+    public func truncateFullyAndStart(at offset: Offset, because reason: RemovalReason = .freshCopy)
+        throws(LogError)
+    {
         try checkChangeable()
         try directory.writing {
             try commit.drain()
             try leaveJournal()
+            try beginRemoval(because: reason)
             // Reset the checkpointed recovery point first. A crash may leave no segment; the log then
             // restarts at its checkpointed start offset, which may be below the old recovery point.
             try recoveryPointKeeper?.lowerRecoveryPoint(of: self, to: .zero)
@@ -187,7 +213,9 @@ extension PartitionLog {
         snapshots.forget(above: Offset(-1))
         try place.removeSnapshots(above: Offset(-1))
         // Only the files are removed here: `segments` must never be empty, so it is replaced below.
-        try removeFiles(of: segments.all)
+        let removal = RecordRemoval(truncations.reason, from: place)
+        try removal.recordLoss()
+        try removeFiles(of: segments.all, removal)
         leaderEpochs.removeAll()
         try writeLeaderEpochs()
         let names = try place.openDirectory()
@@ -210,26 +238,25 @@ extension PartitionLog {
             try writeLogStart(offset)
         }
         truncations.endRestart()
+        checkOffsets()
     }
 
     /// Removes the segments from index `first` on with their files, the last one first, so that a retry can
     /// resume after a failure.
-    private func removeSegments(from first: Int) throws(IOError) {
+    private func removeSegments(from first: Int, _ removal: RecordRemoval) throws(IOError) {
         while segments.count > first {
-            try removeFiles(of: [segments.active])
+            try removeFiles(of: [segments.active], removal)
             _ = segments.removeFrom(segments.count - 1)
         }
     }
 
     /// Removes segments' files without delay, because a truncation reuses their offsets. Removes the last
     /// segment first and syncs after each, so that a crash leaves no hole.
-    private func removeFiles(of removed: [LogSegment]) throws(IOError) {
+    private func removeFiles(of removed: [LogSegment], _ removal: RecordRemoval) throws(IOError) {
         let names = try place.openDirectory()
         for segment in removed.reversed() {
             segment.releaseFiles()
-            for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex, .producerSnapshot] {
-                try SegmentSwap.removeIfPresent(place.filePath(kind, segment.baseOffset), place.fileSystem)
-            }
+            try removal.removeSegment(segment.baseOffset)
             try names.sync()
         }
     }

@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// How far a log is durable, from the syncs of its files and the writes of the journal, which complete in
@@ -70,6 +71,7 @@ struct SyncProgress {
 
     mutating func add(_ ticket: Ticket) {
         if ticket.purpose.isOfActiveSegment {
+            invariant(!isSyncingActiveSegment, "two syncs of the active segment overlap")
             isSyncingActiveSegment = true
         } else {
             fileTicketCount += 1
@@ -95,6 +97,7 @@ struct SyncProgress {
     /// One sync of the ticket at `index` has succeeded.
     /// - Returns: the ticket if that was its last.
     mutating func completeSync(at index: Int) -> Ticket? {
+        invariant(tickets[index].remainingCount > 0, "a sync has completed twice")
         tickets[index].remainingCount -= 1
         let ticket = tickets[index]
         guard ticket.remainingCount == 0 else { return nil }
@@ -151,6 +154,7 @@ struct SyncProgress {
 
     /// The journal has taken `offsets`, which begin at `coveredEndOffset`.
     mutating func noteStaged(_ offsets: Range<Offset>) {
+        invariant(offsets.lowerBound >= stagedOffsets.upperBound, "the journal has taken offsets twice")
         stagedOffsets = runStart(for: offsets.lowerBound)..<offsets.upperBound
     }
 

@@ -11,6 +11,10 @@ internal import SystemIO
 /// - The clean shutdown marker is another one, or is gone and a checkpoint file was rewritten.
 /// - `.dmq_brokerepoch` names a later registration.
 /// - Two checkpoint files are well-formed and have changed. A change of one file is damage.
+///
+/// But if the marker is still that of dmq's last registration, no other broker has run. Changed files then
+/// come from a backup that has left the hidden files as they were, and the inventory shows what the logs
+/// lack.
 struct CheckpointFiles: Sendable {
     typealias Offsets = DirectoryCheckpoints.Offsets
 
@@ -60,6 +64,8 @@ struct CheckpointFiles: Sendable {
     private(set) var isBehind = false
     /// Whether the logs are adopted from an orderly stop of any release of dmq, whose checkpoints are exact.
     private(set) var wasClosedByDMQ = false
+    /// What the checkpoint files of a backup have said, for the logs that no other copy can bring up to date.
+    var restoredOffsets: [TopicPartition: Offsets] = [:]
 
     private var fileSystem: any FileSystem { directory.fileSystem }
     private var inventoryPath: String { LogLayout.path(directory.path, LogLayout.inventory) }
@@ -72,7 +78,8 @@ struct CheckpointFiles: Sendable {
         let files = try Kind.allCases.map { try read($0) }
         checksums = files.map(Self.checksum)
         let stored = lastRun.inventory.bytes.flatMap { InventoryFile(parsing: $0) }
-        guard let stored, isCurrent(stored, files, lastRun) else {
+        let isRestored = stored.map { self.isRestored(beside: $0, files, lastRun) } ?? false
+        guard let stored, isRestored || isCurrent(stored, files, lastRun) else {
             try adopt(files, lastRun, isIntact: stored != nil)
             return
         }
@@ -80,7 +87,8 @@ struct CheckpointFiles: Sendable {
         inventoryDigest = lastRun.inventory.bytes.map { IndexDigest(of: $0) }
         inventory.isClosed = false
         inventory.properties = lastRun.properties
-        for kind in changedKinds(since: stored) {
+        if isRestored { try noteRestored(files) }
+        for kind in changedKinds(since: stored) where !isRestored {
             directory.ledger.noteRepaired(path(kind), files[kind.rawValue].defect)
         }
         let stale = Kind.allCases.filter { checksums[$0.rawValue] != stored.checksums[$0.rawValue].after }
@@ -113,34 +121,67 @@ struct CheckpointFiles: Sendable {
         guard isOwnStop, lastRun.brokerEpoch ?? -1 <= stored.brokerEpoch,
             stored.checksums.count == files.count
         else { return false }
-        let rewritten = changedKinds(since: stored).filter { kind in
-            guard let bytes = files[kind.rawValue].bytes, !bytes.isEmpty else { return false }
-            return (try? OffsetCheckpoint(parsing: bytes, path: path(kind))) != nil
-        }
-        return rewritten.count < (stored.isClosed && lastRun.marker == nil ? 1 : 2)
+        let rewrittenCount = changedKinds(since: stored).count { isWellFormed(files[$0.rawValue], $0) }
+        return rewrittenCount < (stored.isClosed && lastRun.marker == nil ? 1 : 2)
     }
 
-    /// Takes the offsets from Kafka's files. A malformed one is ignored; the logs are then recovered from
-    /// their beginning.
-    private mutating func adopt(_ files: [SmallFile], _ lastRun: LastRun, isIntact: Bool) throws {
-        inventory.brokerEpoch = lastRun.brokerEpoch ?? -1
-        inventory.properties = lastRun.properties
-        wasClosedByDMQ = lastRun.brokerEpoch != nil && lastRun.marker?.brokerEpoch == lastRun.brokerEpoch
+    private func isWellFormed(_ file: SmallFile, _ kind: Kind) -> Bool {
+        guard let bytes = file.bytes, !bytes.isEmpty else { return false }
+        return (try? OffsetCheckpoint(parsing: bytes, path: path(kind))) != nil
+    }
+
+    private func isRestored(beside stored: InventoryFile, _ files: [SmallFile], _ lastRun: LastRun) -> Bool {
+        guard let epoch = lastRun.marker?.brokerEpoch, epoch >= 0, epoch == stored.markerEpoch,
+            stored.checksums.count == files.count
+        else { return false }
+        // The marker is written last, so no crash explains a file of the checkpoint before.
+        return Kind.allCases.count {
+            checksums[$0.rawValue] != stored.checksums[$0.rawValue].after
+                && isWellFormed(files[$0.rawValue], $0)
+        } >= 2
+    }
+
+    private mutating func noteRestored(_ files: [SmallFile]) throws {
+        let older = try offsets(in: files)
+        for partition in inventory.logs.keys {
+            if partition.isRepairable {
+                restoredOffsets[partition] = older[partition] ?? Offsets()
+            } else {
+                inventory.logs[partition] = older[partition]
+            }
+        }
+        directory.logger.log(
+            .warn, "log directory is older than its inventory: it was restored from a backup",
+            [LogField("path", directory.path)])
+    }
+
+    /// A malformed file is ignored; the logs are then recovered from their beginning.
+    private func offsets(in files: [SmallFile]) throws(IOError) -> [TopicPartition: Offsets] {
+        var logs: [TopicPartition: Offsets] = [:]
         for (kind, file) in zip(Kind.allCases, files) where file != .missing {
             guard let bytes = file.bytes else { throw IOError(.read, path(kind), .inputOutput) }
             do throws(StateFileError) {
                 let field = kind.field
                 for entry in try OffsetCheckpoint(parsing: bytes, path: path(kind)).entries {
-                    inventory.logs[entry.partition, default: Offsets()][keyPath: field] = entry.offset
-                    inventory.logs[entry.partition]?.inventory = nil
+                    logs[entry.partition, default: Offsets()][keyPath: field] = entry.offset
+                    logs[entry.partition]?.inventory = nil
                 }
             } catch {
                 directory.logger.log(.warn, "checkpoint unreadable, ignored", [LogField("reason", error)])
             }
         }
+        return logs
+    }
+
+    /// Takes the offsets from Kafka's files.
+    private mutating func adopt(_ files: [SmallFile], _ lastRun: LastRun, isIntact: Bool) throws {
+        inventory.brokerEpoch = lastRun.brokerEpoch ?? -1
+        inventory.properties = lastRun.properties
+        wasClosedByDMQ = lastRun.brokerEpoch != nil && lastRun.marker?.brokerEpoch == lastRun.brokerEpoch
+        inventory.logs = try offsets(in: files)
         if lastRun.inventory == .missing { return }
         // The signs of the other broker are about to go, and the next start must not trust this file.
-        try fileSystem.remove(inventoryPath)
+        try SegmentSwap.removeIfPresent(inventoryPath, fileSystem)
         try fileSystem.syncDirectory(directory.path)
         guard isIntact else { return directory.ledger.noteRepaired(inventoryPath, lastRun.inventory.defect) }
         directory.logger.log(

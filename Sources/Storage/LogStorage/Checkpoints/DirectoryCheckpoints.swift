@@ -105,6 +105,28 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         if mustWrite { try write() }
     }
 
+    /// Records that the folders of these logs are about to go, so that a crash does not make them count as
+    /// lost. Their offsets stay. A full disk is no error, because a deletion is what frees space.
+    func forgetInventories(of partitions: [TopicPartition]) throws(LogError) {
+        let listed = partitions.filter { self[$0].inventory?.segments.isEmpty == false }
+        if listed.isEmpty { return }
+        for partition in listed { update(partition) { $0.inventory = nil } }
+        do { try write([]) } catch { guard case .noSpace = error else { throw error } }
+    }
+
+    /// Gives a log the offsets of the backup from which the directory was restored, in place of the newer
+    /// inventory; see `CheckpointFiles.restoredOffsets`.
+    /// - Returns: false if the directory was not restored.
+    func acceptRestoredOffsets(of partition: TopicPartition) -> Bool {
+        guard let restored = files.withLock({ $0.restoredOffsets.removeValue(forKey: partition) }) else {
+            return false
+        }
+        update(partition) { $0 = restored }
+        return true
+    }
+
+    var hasUnwrittenRemovals: Bool { state.withLock { !$0.unwrittenRemovals.isEmpty } }
+
     /// Whether `write` has anything to do.
     var hasChanged: Bool { state.withLock { $0.version != $0.writtenVersion } }
 

@@ -98,6 +98,8 @@ public struct CleanedGroup: Sendable {
     var digests: IndexDigests?
     /// Whether the segment restores batches, so that the producer snapshots stay valid.
     var isRepair = false
+    /// Why the replaced segments go.
+    var reason = RemovalReason.compaction
 
     /// Opens all `.cleaned` files of a compacted segment, so that it can be read while they are renamed.
     func open(in place: LogPlace) throws(IOError) -> LogSegment {

@@ -194,7 +194,8 @@ extension PartitionLog {
         let covered = group.sources.dropFirst().map(\.baseOffset)
         let work = { @Sendable (place: LogPlace) in
             do throws(IOError) {
-                try SegmentSwap.complete(group.baseOffset, covered: covered, in: place, names)
+                try SegmentSwap.complete(
+                    group.baseOffset, covered: covered, in: place, names, because: group.reason)
             } catch {
                 // Recovery would complete this swap, so it cannot be undone.
                 throw place.directory.fail(error)

@@ -83,25 +83,24 @@ enum SegmentSwap {
     ///
     /// - Parameter covered: the base offsets of the source segments other than the first.
     static func complete(
-        _ baseOffset: Offset, covered: [Offset], in place: LogPlace, _ names: any OpenDirectory
+        _ baseOffset: Offset, covered: [Offset], in place: LogPlace, _ names: any OpenDirectory,
+        because reason: RemovalReason
     ) throws(IOError) {
-        for source in covered {
-            for kind in LogFileKind.allCases where kind != .producerSnapshot {
-                try removeIfPresent(place.filePath(kind, source), place.fileSystem)
-            }
-        }
+        invariant(covered.allSatisfy { $0 > baseOffset }, "segment \(baseOffset) replaces \(covered)")
+        let removal = RecordRemoval(reason, from: place)
+        for source in covered { try removal.removeSegment(source, withSnapshot: false) }
         for kind in LogFileKind.indexes {
             let source = place.filePath(kind, baseOffset, suffix: .swap)
             guard try place.fileSystem.attributes(of: source) != nil else { continue }
             try place.fileSystem.rename(source, to: place.filePath(kind, baseOffset))
         }
         try names.sync()
-        try place.fileSystem.rename(
-            place.filePath(.log, baseOffset, suffix: .swap), to: place.filePath(.log, baseOffset))
+        try removal.replaceSegment(baseOffset)
         try names.sync()
     }
 
     static func removeIfPresent(_ path: String, _ fileSystem: any FileSystem) throws(IOError) {
+        invariant(!LogLayout.holdsRecords(LogLayout.name(of: path)), "\(path) is removed without a reason")
         do {
             try fileSystem.remove(path)
         } catch  where error.errno == .noSuchFile {

@@ -30,7 +30,7 @@ struct DirectoryOpener {
             let marker = LogLayout.path(path, LogLayout.cleanShutdownMarker)
             lastRun.marker = try readMarker(marker)
             directory.recycledFiles.removeLeftovers()
-            let journaledEnds = try JournalReplay(directory: directory)
+            let journaledEnds = try JournalReplay(directory: directory, inventory: lastRun.inventory)
                 .run(wasShutDownCleanly: lastRun.marker != nil, run)
             lastRun.brokerEpoch = try BrokerEpochFile.read(
                 LogLayout.path(path, LogLayout.brokerEpochFile), fileSystem)

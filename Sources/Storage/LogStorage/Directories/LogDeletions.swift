@@ -130,6 +130,7 @@ final class LogDeletions {
         _ doneCount: Locked<Int>
     ) throws {
         let names = try directory.fileSystem.openDirectory(directory.path)
+        try checkpoints?.forgetInventories(of: renames.map(\.partition))
         var count = 0
         var failure: IOError?
         do throws(IOError) {

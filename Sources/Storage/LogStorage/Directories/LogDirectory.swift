@@ -16,7 +16,9 @@ public final class LogDirectory: @unchecked Sendable {
     public let reserveByteCount: Int64
     /// A pool of files of deleted segments. New segments reuse them instead of creating files.
     public let recycledFiles: RecycledFiles
-    public let strays: StrayFolders
+    /// Created by `init`, so threads only read it.
+    public private(set) lazy var strays = StrayFolders(self, timeSource)
+    private let timeSource: (any TimeSource)?
     /// Limits reads of uncached records while the directory takes appends.
     public let readBudget = ReadBudget()
     /// The requests that are under way, and whether the disk keeps up with them.
@@ -76,9 +78,10 @@ public final class LogDirectory: @unchecked Sendable {
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
         ledger = DamageLedger(logger, timeSource)
-        strays = StrayFolders(directoryPath: path, fileSystem: fileSystem)
+        self.timeSource = timeSource
         recycledFiles = RecycledFiles(
             directoryPath: path, fileSystem: fileSystem, limitByteCount: recycleByteCount)
+        _ = strays
     }
 
     /// The failure that took the directory offline, nil while it is online.
@@ -285,8 +288,10 @@ public final class LogDirectory: @unchecked Sendable {
     /// space is normally measured once a second, but a fast writer could fill the disk in between. So this
     /// measures it again whenever a quarter of the reserve's size has been allocated.
     func checkReserve(usesReserve: Bool) throws(LogError) {
-        guard reserveByteCount > 0, allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 4
-        else { return }
+        let isDue =
+            reserveByteCount > 0 && allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 4
+        // Without a reserve, set-aside records must give way before an allocation fails.
+        guard isDue || reserveByteCount == 0 && strays.hasFolders else { return }
         refreshSpace()
         try checkAcceptsAppends(usingReserve: usesReserve)
     }
@@ -294,7 +299,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// Measures the volume's free space. Appends are rejected below the reserve and accepted again above it.
     func refreshSpace() {
         allocatedSinceLook.store(0, ordering: .relaxed)
-        guard failure == nil, let space = try? fileSystem.space(at: path) else { return }
+        guard failure == nil, let space = measureSpace() else { return }
         let wasShort = isShortOfSpace
         let room: Room? = change { state in
             state.space = space
@@ -321,6 +326,17 @@ public final class LogDirectory: @unchecked Sendable {
                 LogField("path", path), LogField("availableBytes", space.available),
                 LogField("reserveBytes", reserveByteCount),
             ])
+    }
+
+    /// The free space after set-aside records have given way, if appends need that.
+    private func measureSpace() -> VolumeSpace? {
+        guard let space = try? fileSystem.space(at: path) else { return nil }
+        let needed = reserveByteCount.addingSaturated(lacksRoom ? Self.reopenByteCount : 0)
+        let wanted = max(needed, min(LogSegment.largestAllocation, space.total / 8))
+        guard space.available < wanted,
+            strays.makeRoom(wanted - space.available, neededByteCount: needed - space.available)
+        else { return space }
+        return try? fileSystem.space(at: path)
     }
 
     /// Decides from the free space whether appends are accepted. Once they are rejected, `reopenByteCount`

@@ -17,6 +17,7 @@
 //       ... with .deleted (to be removed), .cleaned (compaction not finished), .swap (compaction finished)
 //       leader-epoch-checkpoint            first offset of each leader epoch
 //       partition.metadata                 the topic's ID
+//       set-aside.properties               in a set-aside folder: what it has; see StrayFolder.swift
 //       .dmq_purgedoffset                  up to where compaction has removed tombstones and markers
 //
 // A name followed by `.tmp` is a write that was not finished; it may be removed when the log directory is
@@ -99,7 +100,13 @@ public enum LogLayout {
         name.hasPrefix(journalPrefix) && partitionNumber(name.utf8.dropFirst(journalPrefix.utf8.count)) != nil
     }
 
+    /// Whether a file is a segment or a journal, which only `RecordRemoval` may remove.
+    static func holdsRecords(_ name: String) -> Bool {
+        isJournal(name) || parse(fileName: name).map { $0.kind == .log && $0.suffix == nil } ?? false
+    }
+
     // Files in a partition directory.
+    public static let setAsideSummary = "set-aside.properties"
     public static let leaderEpochCheckpoint = "leader-epoch-checkpoint"
     public static let partitionMetadata = "partition.metadata"
     public static let purgedOffsetFile = ".dmq_purgedoffset"
@@ -121,6 +128,9 @@ public enum LogLayout {
 
     /// The path of `name` in `directory`.
     public static func path(_ directory: String, _ name: String) -> String { "\(directory)/\(name)" }
+
+    /// The last component of `path`.
+    static func name(of path: String) -> String { path.split(separator: "/").last.map(String.init) ?? path }
 
     /// The directory that holds `path`.
     public static func parent(of path: String) -> String {

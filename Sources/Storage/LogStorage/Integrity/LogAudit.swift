@@ -8,9 +8,11 @@ struct LogAudit {
     private let place: LogPlace
     /// Nil if the log is adopted.
     let inventory: LogInventory?
-    private let records: [Offset: LogInventory.Segment]
+    let records: [Offset: LogInventory.Segment]
     /// The segments that were missing, and are empty files now.
     private var restored: Set<Offset> = []
+    /// Those of them that were there once, as their indexes or their place in the log show.
+    private var vanished: Set<Offset> = []
 
     /// - Parameter entries: the contents of the log's directory.
     init(_ opening: LogOpening, _ place: LogPlace, _ entries: [DirectoryEntry]) {
@@ -50,6 +52,8 @@ struct LogAudit {
             restored.formUnion(following.filter { $0 >= end })
         }
         var made = restored.sorted()
+        let indexed = Set(files.filter(\.kind.isIndex).map(\.baseOffset))
+        vanished = restored.filter { $0 < bases.last ?? Offset(.max) || indexed.contains($0) }
         if let last = made.last, last > bases.last ?? Offset(-1) { made.append(recoveryPoint) }
         for base in made.reversed() {
             try place.fileSystem.open(place.filePath(.log, base), .createOrOpen).sync(.full)
@@ -80,6 +84,9 @@ struct LogAudit {
         try survey.finish { _ in mayEndEarly }
         return survey
     }
+
+    /// Whether the loss of a segment's records cannot come from a copy that was taken too early.
+    func showsDamage(of base: Offset) -> Bool { vanished.contains(base) || records[base]?.isDamaged == true }
 
     // MARK: One segment
 

@@ -132,6 +132,8 @@ public final class LogRepair {
     /// - Parameter then: is called on the lane when that is durable, or else with the reason why not.
     public func commit(_ rewrite: SegmentRewrite, then: @escaping (_ failure: String?) -> Void) {
         guard var group = rewrite.result else { return then("the new segment is incomplete") }
+        group.reason = group.baseOffset < copiedEndOffset ? .freshCopy : .otherCopy
+        if !rewrite.lostRanges.isEmpty { group.reason = .giveUp }
         // As after compaction, an old producer snapshot could wait for a marker that the copy lacks.
         if group.baseOffset < copiedEndOffset { group.isRepair = false }
         // The other copy may be less compacted. A crash must forget neither that nor the leftovers.

@@ -9,6 +9,7 @@ struct SegmentSurvey {
     private let byteCount: Int64
     private var scanner: SegmentScanner
     private var isOver = false
+    private var isSalvaging = false
     /// Whether the offset index has an entry for a position; see `findBatch`.
     var isIndexed: (Int64) -> Bool = { _ in false }
     /// Whether `findBatch` may return a batch that begins at the end of the offsets.
@@ -28,6 +29,14 @@ struct SegmentSurvey {
         scanner = try SegmentScanner(
             reader, 0..<byteCount, segmentBaseOffset: nextOffset,
             order: OffsetOrder(from: nextOffset, to: offsets.upperBound))
+    }
+
+    /// A survey of a file whose last offset is unknown. It takes every batch with a correct checksum.
+    init(salvaging reader: PacedReader, of baseOffset: Offset, from position: Int64) throws(IOError) {
+        let size = try reader.file.byteCount()
+        try self.init(reader, offsets: baseOffset..<baseOffset + Int64(UInt32.max), byteCount: size)
+        scanner = try scanner(from: min(position, size), offset: baseOffset)
+        (isIndexed, isSalvaging) = ({ _ in true }, true)
     }
 
     private func scanner(from position: Int64, offset: Offset) throws(IOError) -> SegmentScanner {
@@ -95,7 +104,7 @@ struct SegmentSurvey {
         let length = try header(at: damaged)?.byteCount ?? 0
         var start = damaged + 1
         while let candidate = try findHeader(from: start, offset: offset) {
-            if try mayHaveZeroedOffset(at: candidate.position) {
+            if !isSalvaging, try mayHaveZeroedOffset(at: candidate.position) {
                 start = candidate.position + 1
                 continue
             }
@@ -124,7 +133,7 @@ struct SegmentSurvey {
         return try header(at: position + Int64(found.byteCount))?.baseOffset != found.nextOffset
     }
 
-    private func header(at position: Int64) throws(IOError) -> RecordBatchHeader? {
+    func header(at position: Int64) throws(IOError) -> RecordBatchHeader? {
         let buffer = reader.buffer
         let count = try reader.read(into: buffer, 0..<RecordBatchHeader.byteCount, at: position)
         return try? RecordBatchHeader(parsing: buffer.bytes(0..<count))

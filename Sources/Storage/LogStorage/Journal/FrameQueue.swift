@@ -30,6 +30,8 @@ struct FrameQueue {
 
     /// Takes `filling` for its write, and begins the next frame.
     mutating func seal(firstLiveSequence: UInt64, now: UInt64) -> JournalFrame {
+        invariant(!isBroken, "a frame is written after one that has failed")
+        invariant(firstLiveSequence <= nextSequence, "frame \(nextSequence) retires itself")
         let frame = exchange(&filling, with: spares.popLast() ?? JournalFrame())
         frame.numbers = JournalFormat.FrameNumbers(
             sequence: nextSequence, firstLiveSequence: firstLiveSequence, durableSequence: durableSequence)
@@ -43,12 +45,14 @@ struct FrameQueue {
 
     /// A write has ended. Marks the members of the frames that are durable now.
     mutating func finish(_ frame: JournalFrame, now: UInt64) {
+        invariant(writingCount > 0 && !frame.hasEnded, "the write of a frame has ended twice")
         writingCount -= 1
         frame.hasEnded = true
         if frame.failure != nil { isBroken = true }
         pacer.noteEnd(after: now - frame.start, overlapped: frame.overlaps)
         while let first = inFlight.first, first.hasEnded, first.failure == nil {
             _ = inFlight.removeFirst()
+            invariant(first.numbers.sequence == durableSequence + 1, "a durable frame follows a hole")
             durableSequence = first.numbers.sequence
             for member in first.members { member.noteNews() }
             first.reset()
@@ -58,6 +62,7 @@ struct FrameQueue {
 
     /// The file is gone, and the segments have the entries of all frames, written or not.
     mutating func restart() {
+        invariant(isIdle, "the journal was removed during the write of a frame")
         durableSequence = nextSequence
         nextSequence += 1
         (filling, spares, isBroken) = (JournalFrame(), [], false)

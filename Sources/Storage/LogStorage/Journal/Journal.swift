@@ -237,6 +237,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     }
 
     private func beginCheckpoint() {
+        invariant(checkpoint == nil, "two checkpoints of the journal overlap")
         checkpoint = JournalCheckpoint(of: listed, firstLiveSequence: frames.nextSequence, space, options)
         (listed, firstListedSequence) = ([], frames.nextSequence)
     }
@@ -249,9 +250,14 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         guard state == .open, checkpoint?.retiringSequence ?? .max <= frames.durableSequence,
             let done = checkpoint.take(), let position = done.firstLivePosition
         else { return }
+        invariant(done.isSynced, "frames are retired before their segments are synced")
+        invariant(
+            (firstLiveSequence...frames.durableSequence).contains(done.firstLiveSequence),
+            "the first live frame moves from \(firstLiveSequence) to \(done.firstLiveSequence)")
         firstLiveSequence = done.firstLiveSequence
         space.release(before: position)
         space.logCount -= done.logCount
+        invariant(space.logCount == listed.count, "the journal keeps room for another number of revocations")
         statistics.checkpointCount += 1
         noteNewsForAll()
     }
@@ -294,6 +300,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     }
 
     private func finishRemoval() {
+        invariant(state == .removing && listed.isEmpty, "the journal was removed with live entries")
         frames.restart()
         nextSequence.store(frames.nextSequence, ordering: .relaxed)
         (firstLiveSequence, firstListedSequence) = (frames.nextSequence, frames.nextSequence)
@@ -348,6 +355,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     }
 
     private func sealFrame(_ now: UInt64) -> JournalFrame {
+        invariant(takesFrames, "a frame is written to a journal that is \(state)")
         let sequence = frames.nextSequence
         if isRetirementDue { checkpoint?.retiringSequence = sequence }
         let retired = checkpoint?.retiringSequence == nil ? nil : checkpoint?.firstLiveSequence

@@ -24,6 +24,8 @@ public struct JournalContents {
     /// The first frame that is missing although a later one is there, because the two were written side by
     /// side. Neither was acknowledged.
     private(set) var tornSequence: UInt64?
+    /// Where the blocks are that begin like a frame of this journal, and fail their checksum.
+    private var invalidPositions: [Int] = []
     private let window: JournalWindow
 
     /// Finds the frames of a journal.
@@ -33,6 +35,11 @@ public struct JournalContents {
     public init(reading file: any File, keepsBytes: Bool = true) throws(LogError) {
         window = try JournalWindow(file, isWhole: keepsBytes)
         let block = JournalFormat.blockByteCount
+        if window.byteCount >= 28, case let size = try window.word(at: 20), try window.word(at: 24) == ~size,
+            window.byteCount < size
+        {
+            damage = "it has \(window.byteCount) of \(size) bytes"
+        }
         guard window.byteCount >= 2 * block else { return }
         var salt = try headerSalt()
         // The second block always begins a frame, so it can stand in for a damaged header.
@@ -42,6 +49,9 @@ public struct JournalContents {
             if salt == nil, try headerByteCount(at: position) != nil { damage = "the header is damaged" }
             let found = try window.number(at: position + 8) == salt ? frame(at: position) : nil
             if let found { frames.append(found) }
+            if found == nil, let salt, (try window.number(at: position + 8) ^ salt).nonzeroBitCount <= 8 {
+                invalidPositions.append(position)
+            }
             position += JournalFormat.padded(found?.byteCount ?? block)
         }
         frames.sort { $0.sequence < $1.sequence }
@@ -67,6 +77,31 @@ public struct JournalContents {
             }
             entries.append(entry)
             rest = entry.batches.range.upperBound..<rest.upperBound
+        }
+        return entries
+    }
+
+    /// The entries of invalid frames whose first batch is intact. Nothing vouches for their other fields, so
+    /// they must not be replayed.
+    func salvagedEntries() throws(LogError) -> [JournalEntry] {
+        let starts = (frames.map(\.position) + invalidPositions + [window.byteCount]).sorted()
+        var entries: [JournalEntry] = []
+        for position in invalidPositions {
+            guard try window.number(at: position + 16) >= frames.last?.firstLiveSequence ?? 0 else {
+                continue
+            }
+            let next = starts.first { $0 > position } ?? position
+            let bytes = try window.bytes(position..<min(next, position + JournalFormat.largestFrameByteCount))
+            var rest = bytes.range.dropFirst(JournalFormat.frameHeaderByteCount)
+            while let entry = try? Self.entry(in: rest, of: bytes.buffer) {
+                rest = entry.batches.range.upperBound..<rest.upperBound
+                guard let header = try? RecordBatchHeader(parsing: entry.batches.bytes),
+                    header.byteCount <= entry.batches.byteCount,
+                    (try? RecordBatch.validate(
+                        entry.batches.bytes.extracting(0..<header.byteCount), header: header)) != nil
+                else { continue }
+                entries.append(entry)
+            }
         }
         return entries
     }

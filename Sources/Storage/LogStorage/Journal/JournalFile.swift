@@ -24,7 +24,7 @@ final class JournalFile: Sendable {
                 frameFiles.append(try directory.fileSystem.open(file.path, .readWriteSynced))
             }
         } catch {
-            try? SegmentSwap.removeIfPresent(file.path, directory.fileSystem)
+            try? RecordRemoval(.neverAcknowledged, from: file.path, in: directory).removeFile(file.path)
             throw error
         }
         self.init(file, frameFiles: frameFiles, salt: SystemRandom.seed(), names, directory)
@@ -49,10 +49,14 @@ final class JournalFile: Sendable {
 
     /// Makes header and name durable.
     func prepare() throws(IOError) {
-        let header = IOBuffer.forJob(byteCount: IOBuffer.alignedByteCount)
-        JournalFormat.storeFileHeader(salt: salt, in: header)
-        try write([BufferSlice(header, 0..<JournalFormat.blockByteCount)], at: 0)
+        try writeHeader(fileByteCount: 0)
         try names.sync()
+    }
+
+    private func writeHeader(fileByteCount: Int) throws(IOError) {
+        let header = IOBuffer.forJob(byteCount: IOBuffer.alignedByteCount)
+        JournalFormat.storeFileHeader(salt: salt, fileByteCount: fileByteCount, in: header)
+        try write([BufferSlice(header, 0..<JournalFormat.blockByteCount)], at: 0)
     }
 
     func allocate(_ range: Range<Int>) throws(IOError) {
@@ -61,11 +65,18 @@ final class JournalFile: Sendable {
             try file.allocate(Int64(range.lowerBound)..<Int64(range.upperBound))
         } catch  where error.errno == .notSupported {
             // The frames extend the file.
+            return
         }
+        // Nothing else would show that the file was cut short, because its last frames are the newest.
+        try file.sync(.data)
+        try writeHeader(fileByteCount: range.upperBound)
     }
 
     /// The frame is durable on return. Those in flight have consecutive sequences.
     func writeFrame(_ slices: [BufferSlice], sequence: UInt64, at position: Int) throws(IOError) {
+        invariant(
+            position >= JournalRing.start && position % JournalFormat.blockByteCount == 0,
+            "frame \(sequence) at byte \(position) would share a block")
         try frameFiles[Int(sequence % UInt64(frameFiles.count))].write(slices, at: Int64(position))
     }
 
@@ -76,7 +87,7 @@ final class JournalFile: Sendable {
 
     /// The removal is durable on return.
     func remove() throws(IOError) {
-        try SegmentSwap.removeIfPresent(path, directory.fileSystem)
+        try RecordRemoval(.otherCopy, from: path, in: directory).removeFile(path)
         try names.sync()
     }
 }

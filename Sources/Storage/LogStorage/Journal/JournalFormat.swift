@@ -8,6 +8,8 @@
 //   4       4     crc: CRC-32C of the next 12 bytes
 //   8       4     version, 2
 //   12      8     salt: a random number, repeated in each frame
+//   20      4     the size that the file durably has at least; 0 if that is not known
+//   24      4     the same number with all bits inverted
 //
 // The other blocks hold frames, or zeros. A frame is one write. It begins at a block and is padded with
 // zeros, so no write touches a block with acknowledged records:
@@ -94,7 +96,9 @@ enum JournalFormat {
     /// `byteCount` rounded up to whole blocks.
     static func padded(_ byteCount: Int) -> Int { (byteCount + blockByteCount - 1) & ~(blockByteCount - 1) }
 
-    static func storeFileHeader(salt: UInt64, in buffer: IOBuffer) {
+    static func storeFileHeader(salt: UInt64, fileByteCount: Int = 0, in buffer: IOBuffer) {
+        store(UInt32(fileByteCount), in: buffer, at: 20)
+        store(~UInt32(fileByteCount), in: buffer, at: 24)
         store(fileMagic, in: buffer, at: 0)
         store(version, in: buffer, at: 8)
         store(salt, in: buffer, at: 12)

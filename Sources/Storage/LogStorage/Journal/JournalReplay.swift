@@ -6,9 +6,11 @@ internal import SystemIO
 ///
 /// It syncs the segments and then removes the journals, so a crash in between only repeats the work. It never
 /// creates a file: a segment's name is durable before its first record is acknowledged, so a missing segment
-/// was deleted.
+/// was deleted. Entries that cannot be replayed are set aside, and so is a damaged journal.
 struct JournalReplay: Sendable {
     let directory: LogDirectory
+    /// The inventory, whose log start offsets show which segments retention has deleted.
+    var inventory = SmallFile.missing
 
     /// For each log with entries, the offset below which its records may have been acknowledged as durable.
     typealias DurableEnds = [TopicPartition: Offset]
@@ -40,6 +42,7 @@ struct JournalReplay: Sendable {
             logger.log(
                 .warn, "journals discarded: another broker has used the directory since they were written",
                 [LogField("path", directory.path)])
+            for path in paths { try RecordRemoval(.unreplayed, from: path, in: directory).removeFile(path) }
         } else {
             // Release 0.3.0 has left one for each lane. No two of them have entries of the same log.
             for path in paths { ends.merge(try replay(path, run), uniquingKeysWith: max) }
@@ -47,7 +50,7 @@ struct JournalReplay: Sendable {
                 .info, "journals replayed",
                 [LogField("path", directory.path), LogField("partitions", ends.count)])
         }
-        for path in paths { try fileSystem.remove(path) }
+        for path in paths { try RecordRemoval(.otherCopy, from: path, in: directory).removeFile(path) }
         try fileSystem.syncDirectory(directory.path)
         return ends
     }
@@ -69,7 +72,8 @@ struct JournalReplay: Sendable {
     /// entries.
     private func replay(_ path: String, _ run: Run) throws -> DurableEnds {
         let file = try fileSystem.open(path, .read)
-        let plan = try ReplayPlan(JournalContents(reading: file, keepsBytes: false))
+        let contents = try JournalContents(reading: file, keepsBytes: false)
+        let plan = try ReplayPlan(contents)
         if let damage = plan.damage { try reportDamage(path, damage) }
         let logs = try map(plan.logs.values.sorted { $0.firstEntry < $1.firstEntry }, run) {
             try prepare($0) ? $0 : nil
@@ -87,10 +91,44 @@ struct JournalReplay: Sendable {
             }
         }
         let restored = logs.filter { findings[$0.partition] != .foreign }
-        _ = try map(restored, run) { log in
-            for baseOffset in log.segments.keys.sorted() { try open(log.partition, baseOffset)?.sync(.data) }
+        let whole = try map(restored, run) { log in
+            let synced: [Void] = try log.segments.keys.sorted().compactMap {
+                try open(log.partition, $0)?.sync(.data)
+            }
+            return synced.count == log.segments.count ? log.partition : nil
+        }
+        try setAsideRest(of: plan, contents, replayed: Set(whole.compactMap(\.self)))
+        if plan.damage != nil {
+            try RecordRemoval(.damagedJournal, from: path, in: directory).removeFile(path)
         }
         return restored.reduce(into: [:]) { $0[$1.partition] = $1.durableEndOffset }
+    }
+
+    /// Sets aside the entries that no segment has after the replay.
+    /// - Parameter replayed: the logs that have got all their entries.
+    private func setAsideRest(of plan: ReplayPlan, _ contents: JournalContents, replayed: Set<TopicPartition>)
+        throws
+    {
+        let salvaged = Dictionary(grouping: try contents.salvagedEntries(), by: \.partition)
+        if salvaged.isEmpty, replayed.count == plan.logs.count { return }
+        let known = inventory.bytes.flatMap { InventoryFile(parsing: $0) }?.logs ?? [:]
+        func missing(_ entries: [JournalEntry]) throws -> [JournalEntry] {
+            try entries.filter { entry in
+                guard entry.endOffset > known[entry.partition]?.logStartOffset ?? .zero else { return false }
+                guard let file = try open(entry.partition, entry.segmentBaseOffset) else { return true }
+                return !Self.matches([entry], read([entry], of: file))
+            }
+        }
+        var valid = UnreplayedEntries(.unreplayed, in: directory)
+        try plan.forEachPart { part in
+            for entries in part where !replayed.contains(entries[0].partition) {
+                try valid.keep(try missing(entries))
+            }
+        }
+        var invalid = UnreplayedEntries(plan.damage == nil ? .tornWrite : .damagedJournal, in: directory)
+        for (_, entries) in salvaged.sorted(by: { $0.key.precedes($1.key) }) {
+            try invalid.keep(try missing(entries))
+        }
     }
 
     /// It is unknown which logs the missing frames belonged to. Without its stored epoch, the broker counts
@@ -158,16 +196,10 @@ struct JournalReplay: Sendable {
         }
     }
 
-    /// Whether the directory at `path` is a log of that topic. If its ID is unreadable, it gets the entries:
-    /// the log cannot be opened until that is repaired, and needs them then.
+    /// Whether the directory at `path` is a log of that topic. If its ID is missing or damaged, it gets the
+    /// entries: recovery repairs the ID, and needs them then.
     private func belongs(_ path: String, to topicID: TopicID) throws -> Bool {
-        do throws(StateFileError) {
-            let file = LogLayout.path(path, LogLayout.partitionMetadata)
-            return try PartitionMetadata.read(file, fileSystem).map { $0.topicID == topicID } ?? true
-        } catch {
-            if case .io = error { throw error }
-            return true
-        }
+        try PartitionMetadata.salvage(ofLog: path, fileSystem).topicID?.mayBeDamaged(topicID) ?? true
     }
 
     private func open(_ partition: TopicPartition, _ baseOffset: Offset) throws(IOError) -> (any File)? {

@@ -41,6 +41,10 @@ struct JournalRing {
 
     /// Frees the space of all frames before the live frame at `position`.
     mutating func release(before position: Int) {
+        let isLive =
+            wrapPosition.map { position < head || (tail..<$0).contains(position) }
+            ?? (tail..<head).contains(position)
+        invariant(isLive, "no live frame begins at byte \(position) of the journal")
         if position < tail { wrapPosition = nil }
         tail = position
     }

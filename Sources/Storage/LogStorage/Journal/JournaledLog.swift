@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 internal import SystemIO
 
@@ -58,6 +59,9 @@ final class JournaledLog {
         guard byteCount <= journal.shared.options.bulkByteCount,
             let sequence = journal.stage(batches, extent, kind, of: self, mayDelay: mayDelay)
         else { return false }
+        invariant(
+            sequence >= lastSequence && extent.endOffset > endOffset,
+            "journal entries of a log are out of order")
         lastSequence = sequence
         frameByteCount = byteCount
         endOffset = extent.endOffset

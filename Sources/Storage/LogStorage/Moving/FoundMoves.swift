@@ -11,8 +11,8 @@ public struct InterruptedMove: Sendable, Equatable {
 
 /// Startup recovery of logs that were being moved; the cases are listed in LogMove.swift.
 extension LogStore {
-    /// Resolves duplicate logs of a partition, which a crash at the end of a move leaves. Keeps the one with
-    /// the higher leader epoch and end offset, and renames the other to `-stray`.
+    /// Resolves duplicate logs of a partition, which a crash at the end of a move leaves. Keeps the one that
+    /// reaches further, and renames the other to `-stray`.
     func withoutTwins(_ recovered: [RecoveredPartition], _ newID: () -> UniqueID) -> [RecoveredPartition] {
         if Set(recovered.lazy.map(\.opening.partition)).count == recovered.count { return recovered }
         var result: [RecoveredPartition] = []
@@ -43,6 +43,7 @@ extension LogStore {
             recovered.map { ($0.opening.partition, $0.directory.path) },
             uniquingKeysWith: { first, _ in first }
         )
+        let damaged = Set(recovered.filter { !$0.damage.isEmpty }.map(\.opening.partition))
         var moves: [InterruptedMove] = []
         for opened in onlineDirectories {
             let directory = opened.directory
@@ -60,7 +61,9 @@ extension LogStore {
                         [LogField("path", path)])
                     continue
                 }
-                removeDirectory(path, of: directory)
+                // The copy may have records that a damaged original lacks.
+                removeDirectory(
+                    path, of: directory, because: damaged.contains(name.partition) ? .leftover : .otherCopy)
                 let move = InterruptedMove(partition: name.partition, targetPath: directory.path)
                 if home != directory.path && !moves.contains(move) { moves.append(move) }
             }
@@ -70,8 +73,11 @@ extension LogStore {
 }
 
 extension RecoveredPartition {
-    /// The log's latest leader epoch and end offset, by which duplicate logs are compared.
-    fileprivate var reach: (Int32, Int64) {
-        (contents.leaderEpochs.latest?.epoch.rawValue ?? -1, contents.logEndOffset.rawValue)
+    /// Orders duplicate logs: by the latest leader epoch, then the end offset, then the fewest missing
+    /// offsets.
+    fileprivate var reach: (Int32, Int64, Int64) {
+        let faults = contents.segments.all.flatMap(\.health.faults)
+        let missing: Int64 = faults.reduce(0) { $0 + ($1.offsets.upperBound - $1.offsets.lowerBound) }
+        return (contents.leaderEpochs.latest?.epoch.rawValue ?? -1, contents.logEndOffset.rawValue, -missing)
     }
 }

@@ -29,7 +29,7 @@ extension LogManager {
 
     private func withdrawMove(of partition: TopicPartition) {
         guard let (path, directory) = announcedMoves.removeValue(forKey: partition) else { return }
-        if directory.failure == nil { store.removeDirectory(path, of: directory) }
+        if directory.failure == nil { store.removeDirectory(path, of: directory, because: .otherCopy) }
     }
 
     /// Begins moving a log by creating an empty copy in `target`. Discards the copy of any earlier move.
@@ -106,7 +106,7 @@ extension LogManager {
         move.source.copyInProgress = nil
         move.future.abandon()
         let (path, directory) = (move.future.path, move.target.directory)
-        let remove = { @Sendable [store] in store.removeDirectory(path, of: directory) }
+        let remove = { @Sendable [store] in store.removeDirectory(path, of: directory, because: .otherCopy) }
         guard directory.failure == nil else { return }
         // `removeDirectory` logs its own errors.
         try? fileWorker.start("removal of \(path)", in: directory, for: self, remove) { _ in }

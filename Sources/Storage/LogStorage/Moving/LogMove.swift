@@ -55,9 +55,9 @@ public final class LogMove: @unchecked Sendable {
     private func followTruncation() throws(LogError) {
         guard let offset = source.copyInProgress?.truncatedOffset else { return }
         if offset > future.logStartOffset {
-            try future.truncate(to: offset)
+            try future.truncate(to: offset, because: .otherCopy)
         } else {
-            try future.truncateFullyAndStart(at: .zero)
+            try future.truncateFullyAndStart(at: .zero, because: .otherCopy)
             try begin()
         }
         source.copyInProgress?.truncatedOffset = nil
@@ -68,7 +68,7 @@ public final class LogMove: @unchecked Sendable {
         let first = try source.read(from: source.logStartOffset, maximumByteCount: 1, limit: .logEnd)
         let start = first.slice?.firstOffset ?? source.writtenEndOffset
         if future.logEndOffset != start || future.logStartOffset != start {
-            try future.truncateFullyAndStart(at: start)
+            try future.truncateFullyAndStart(at: start, because: .otherCopy)
         }
     }
 

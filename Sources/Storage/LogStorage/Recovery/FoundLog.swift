@@ -11,6 +11,8 @@ public enum FoundLogChoice: Sendable {
     /// Keep the directory but rename it to `-stray`, because the cluster does not know its partition or topic
     /// ID.
     case setAside(reason: String)
+
+    fileprivate var opens: Bool { if case .open = self { true } else { false } }
 }
 
 /// A partition directory that was found in a log directory.
@@ -55,14 +57,17 @@ extension LogStore {
         let directory = found.opened.directory
         do {
             let recorded = found.opened.checkpoints[found.partition].inventory?.topicID
-            let metadata: PartitionMetadata?
-            if let recorded, case .open = choosing(found.partition, recorded), try restore(found, recorded) {
-                metadata = PartitionMetadata(topicID: recorded)
-            } else if found.isLost {
+            let isRecordWanted = recorded.map { choosing(found.partition, $0).opens } ?? false
+            if found.isLost, !isRecordWanted {
                 found.opened.checkpoints.remove(found.partition)
                 return nil
+            }
+            let metadata: PartitionMetadata?
+            if let recorded, isRecordWanted {
+                try restore(found, recorded, newID)
+                metadata = PartitionMetadata(topicID: recorded)
             } else {
-                metadata = try PartitionMetadata.read(ofLog: found.path, directory.fileSystem)
+                metadata = try identify(found, recorded: recorded, choosing(found.partition, nil))
             }
             switch choosing(found.partition, metadata?.topicID) {
             case .leave: return nil
@@ -80,32 +85,56 @@ extension LogStore {
         }
     }
 
-    /// Gives a log the directory and the topic ID that its inventory has, durably.
-    /// - Returns: false if the directory belongs to another topic, and so was put there by hand.
-    private func restore(_ found: FoundLog, _ topicID: TopicID) throws -> Bool {
+    /// Gives a log the directory and the topic ID that its inventory has, durably. A directory of another
+    /// topic in its place was put there by hand: that becomes a stray, and the log counts as lost.
+    private func restore(_ found: FoundLog, _ topicID: TopicID, _ newID: () -> UniqueID) throws {
         let directory = found.opened.directory
-        if found.isLost {
+        let stored = try? PartitionMetadata.read(ofLog: found.path, directory.fileSystem)?.topicID
+        if stored == topicID { return }
+        let isForeign = stored?.mayBeDamaged(topicID) == false
+        if isForeign { try renameToStray(found, "it belongs to another topic", newID()) }
+        if found.isLost || isForeign {
             try directory.fileSystem.createDirectory(found.path)
             try directory.fileSystem.syncDirectory(directory.path)
         }
-        let stored = try? PartitionMetadata.read(ofLog: found.path, directory.fileSystem)?.topicID
-        if stored == topicID { return true }
-        if let stored, zip("\(stored)".utf8, "\(topicID)".utf8).count(where: { $0 != $1 }) > 1 {
-            return false
-        }
         try StateFileCheck.restore(topicID, in: LogPlace(directory: directory, path: found.path))
-        return true
+    }
+
+    /// Finds the topic ID of a directory that the inventory does not vouch for, and repairs its file.
+    /// - Parameters:
+    ///   - recorded: the ID in the inventory, which the cluster does not want here.
+    ///   - choice: what the cluster wants under the directory's name.
+    private func identify(_ found: FoundLog, recorded: TopicID?, _ choice: FoundLogChoice) throws
+        -> PartitionMetadata?
+    {
+        let place = LogPlace(directory: found.opened.directory, path: found.path)
+        guard case .open(_, let wanted?) = choice else {
+            return try? PartitionMetadata.read(ofLog: found.path, place.fileSystem)
+        }
+        let (stored, isDamaged) = try PartitionMetadata.salvage(ofLog: found.path, place.fileSystem)
+        // As in Kafka, a log without any ID belongs to the topic of its name.
+        guard let topicID = stored ?? recorded ?? (isDamaged ? wanted : nil) else { return nil }
+        guard topicID != recorded, topicID.mayBeDamaged(wanted) else {
+            return PartitionMetadata(topicID: topicID)
+        }
+        if recorded != nil { try found.opened.checkpoints.removeDurably([found.partition]) }
+        if isDamaged || stored != wanted { try StateFileCheck.restore(wanted, in: place) }
+        return PartitionMetadata(topicID: wanted)
     }
 
     /// Renames a partition directory to `-stray`, so that it is not opened as a log again. Durable on return.
     func setAside(_ found: FoundLog, _ reason: String, _ id: UniqueID) throws(IOError) {
+        try renameToStray(found, reason, id)
+        found.opened.checkpoints.remove(found.partition)
+    }
+
+    private func renameToStray(_ found: FoundLog, _ reason: String, _ id: UniqueID) throws(IOError) {
         let directory = found.opened.directory
         let name = LogLayout.directoryName(found.partition, .stray, id: (id.high, id.low))
         logger.log(
             .warn, "stray log renamed: its partition is not in the cluster metadata",
             [LogField("path", found.path), LogField("newName", name), LogField("reason", reason)])
         let names = try directory.fileSystem.openDirectory(directory.path)
-        found.opened.checkpoints.remove(found.partition)
         try directory.fileSystem.rename(found.path, to: LogLayout.path(directory.path, name))
         directory.strays.noteAdded()
         try names.sync()

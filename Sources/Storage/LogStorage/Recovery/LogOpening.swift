@@ -17,6 +17,8 @@ public struct LogOpening: Sendable {
     public let wasShutDownCleanly: Bool
     /// The offset below which the journal has shown all records to be durable. Missing ones are damage.
     var journaledEndOffset = Offset.zero
+    /// The offset below which the only copy of a log has acknowledged records as durable.
+    var committedEndOffset = Offset.zero
     /// What the log should have; nil if it is adopted as it is.
     var inventory: LogInventory?
     /// Whether the checkpointed offsets of an adopted log are complete and up to date.

@@ -19,6 +19,10 @@ struct LogRecovery {
     private var scannedFrom: Offset?
     private var epochs = EpochRecovery()
     var audit: LogAudit
+    /// Whether records were set aside as a loss.
+    var hasRecordedLoss = false
+    /// The base offsets of the segments after the one that is being recovered.
+    private(set) var laterBases: ArraySlice<Offset> = []
     /// Whether the last segment lacks synced records at its end.
     private var endsInDamage = false
     /// See `SegmentSurvey.isIndexed`; for the segment that is being scanned.
@@ -62,6 +66,7 @@ struct LogRecovery {
         try recoverProducers()
         try publishIndexes()
         reportDamage()
+        try noteMissingEnd()
         log.isUntouched = opening.wasShutDownCleanly && !hasChanged && scannedFrom == nil
         return log
     }
@@ -110,7 +115,9 @@ struct LogRecovery {
         log.recoveryPoint = log.logEndOffset
         // Drop the old segments, or the next recovery would take the offset gap after them for lost records.
         _ = log.segments.removeFirst(bases.count)
-        try dropSegments(bases[...])
+        // Only the inventory has a checksum for the log start offset.
+        try dropSegments(
+            bases[...], RecordRemoval(audit.inventory == nil ? .leftover : .retention, from: place))
     }
 
     // MARK: Segments
@@ -134,11 +141,8 @@ struct LogRecovery {
             }
             log.segments.append(segment)
             log.logEndOffset = max(log.logEndOffset, segment.baseOffset)
-            let goesOn = try recover(segment, action, next: next, recoveryPoint)
-            if !goesOn {
-                try dropSegments(bases[(index + 1)...])
-                break
-            }
+            laterBases = bases[(index + 1)...]
+            guard try recover(segment, action, next: next, recoveryPoint) else { break }
             index += 1
         }
         try finishActiveSegment(recoveryPoint)
@@ -170,7 +174,7 @@ struct LogRecovery {
     }
 
     /// Recovers one segment as `action` says.
-    /// - Returns: false if the log ends with this segment, so that later segments must be dropped.
+    /// - Returns: false if the log ends with this segment, and the later segments are gone.
     private mutating func recover(
         _ segment: LogSegment, _ action: SegmentAction, next: Offset?, _ recoveryPoint: Offset
     ) throws -> Bool {
@@ -331,16 +335,16 @@ struct LogRecovery {
         guard let action = TailRecovery.action(for: facts) else {
             invariantFailed("no row of the table for \(facts)")
         }
+        var file = file
         switch action {
         case .accept:
             segment.health.mayEndEarly = facts.reach == .compacted
-            if position < fileByteCount { try file.truncate(to: position) }
+            guard position < fileByteCount else { break }
+            try RecordRemoval(facts.end == .zeros ? .neverAcknowledged : .leftover, from: place)
+                .cut(file, of: segment.baseOffset, at: position)
         case .cut:
-            // An unreadable page is no torn write, and the records behind it may have been acknowledged.
-            if opening.doubtedSegments.contains(segment.baseOffset) {
-                _ = try file.loadIntoCache(position..<fileByteCount)
-            }
-            try cut(segment, file, facts, reason, position, fileByteCount: fileByteCount)
+            try cut(segment, at: position, facts, reason)
+            file = try segment.file()
         case .reportDamage:
             let fault = SegmentFault(
                 positions: position..<fileByteCount, offsets: log.logEndOffset..<(next ?? syncedEndOffset),
@@ -365,22 +369,6 @@ struct LogRecovery {
         return action != .cut
     }
 
-    private func cut(
-        _ segment: LogSegment, _ file: any File, _ facts: TailRecovery.Facts, _ reason: String,
-        _ position: Int64,
-        fileByteCount: Int64
-    ) throws {
-        let level: LogLevel = facts.end == .invalid || facts.reach != .last ? .warn : .info
-        logger.log(
-            level, "log truncated after its last valid batch",
-            [
-                LogField("path", segment.filePath), LogField("position", position),
-                LogField("cutBytes", fileByteCount - position), LogField("logEndOffset", log.logEndOffset),
-                LogField("reason", reason),
-            ])
-        try file.truncate(to: position)
-    }
-
     private mutating func reportDamage() {
         for segment in log.segments.all { report(segment.health.faults, of: segment) }
     }
@@ -390,20 +378,6 @@ struct LogRecovery {
         place.directory.ledger.noteFound(segment.filePath, faults)
         log.damage += faults.map {
             LogDamage(path: segment.filePath, position: $0.positions.lowerBound, reason: $0.reason)
-        }
-    }
-
-    /// Removes segments, newest first, with a sync after each, so that a crash leaves no gap in the log.
-    private mutating func dropSegments(_ bases: ArraySlice<Offset>) throws(IOError) {
-        let names = try names()
-        for base in bases.reversed() {
-            logger.log(
-                .warn, "orphaned segment deleted",
-                [LogField("path", place.filePath(.log, base))])
-            for kind in LogFileKind.allCases {
-                try SegmentSwap.removeIfPresent(place.filePath(kind, base), fileSystem)
-            }
-            try names.sync()
         }
     }
 

@@ -50,9 +50,7 @@ extension LogStore {
         newID: () -> UniqueID, run: ([@Sendable () -> Void]) -> Void,
         _ recover: @escaping @Sendable (FoundLog, ScanContext) -> RecoveredPartition?
     ) -> [RecoveredPartition] {
-        var named: Set<TopicPartition> = []
-        var found = onlineDirectories.flatMap { logsIn($0, &named) }
-        found += lostLogs(beside: found, named)
+        let found = LogCensus(store: self).complete(onlineDirectories.flatMap(logsIn))
         let progress = RecoveryProgress(total: found.count, logger)
         var recovered: [RecoveredPartition] = []
         var start = 0
@@ -64,6 +62,11 @@ extension LogStore {
         }
         recovered = withoutTwins(recovered, newID)
         interruptedMoves = giveUpCopies(of: recovered)
+        // After another crash, logs that have become strays would count as lost. A later checkpoint repeats a
+        // write that fails here.
+        for opened in onlineDirectories where opened.checkpoints.hasUnwrittenRemovals {
+            try? opened.checkpoints.write()
+        }
         return recovered
     }
 
@@ -116,27 +119,7 @@ extension LogStore {
         return logs.filter { !$0.needsSync } + work.results
     }
 
-    /// The logs that an inventory lists, and of which no log directory has a trace. Forgets those that were
-    /// deleted, set aside or moved just before a crash.
-    private func lostLogs(beside found: [FoundLog], _ named: Set<TopicPartition>) -> [FoundLog] {
-        let paths = Set(found.map(\.path))
-        var lost: [FoundLog] = []
-        for opened in onlineDirectories {
-            for partition in opened.checkpoints.partitionsWithSegments {
-                let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
-                guard !paths.contains(path), opened.mayBeMarkedClean else { continue }
-                if named.contains(partition) {
-                    opened.checkpoints.remove(partition)
-                } else {
-                    lost.append(FoundLog(partition: partition, path: path, opened: opened, isLost: true))
-                }
-            }
-        }
-        return lost.sorted { $0.path < $1.path }
-    }
-
-    /// - Parameter named: receives the partitions of all folders, with a suffix or without.
-    private func logsIn(_ opened: OpenedDirectory, _ named: inout Set<TopicPartition>) -> [FoundLog] {
+    private func logsIn(_ opened: OpenedDirectory) -> [FoundLog] {
         let directory = opened.directory
         let entries: [DirectoryEntry]
         do {
@@ -155,8 +138,7 @@ extension LogStore {
                 return nil
             }
             let path = LogLayout.path(directory.path, entry.name)
-            named.insert(name.partition)
-            if name.suffix == .delete { removeDirectory(path, of: directory) }
+            if name.suffix == .delete { removeDirectory(path, of: directory, because: .deletedReplica) }
             guard name.suffix == nil else { return nil }
             return FoundLog(partition: name.partition, path: path, opened: opened)
         }
@@ -207,16 +189,25 @@ extension LogStore {
     func readLog(
         _ found: FoundLog, _ settings: LogConfiguration, _ context: ScanContext
     ) throws(LogError) -> RecoveredPartition {
+        let isRestored =
+            settings.isOnlyCopy && found.opened.checkpoints.acceptRestoredOffsets(of: found.partition)
         let known = found.opened.checkpoints[found.partition]
         var opening = LogOpening(
             partition: found.partition, path: found.path, configuration: settings,
             recoveryPoint: known.recoveryPoint, logStartOffset: known.logStartOffset,
-            cleanerOffset: known.firstDirtyOffset, wasShutDownCleanly: found.opened.wasShutDownCleanly)
+            cleanerOffset: known.firstDirtyOffset,
+            wasShutDownCleanly: found.opened.wasShutDownCleanly && !isRestored)
         opening.journaledEndOffset = found.opened.takeJournaledEndOffset(of: found.partition) ?? .zero
         opening.isRepairable = found.partition.isRepairable
         if opening.isRepairable {
             opening.inventory = known.inventory
-            opening.hasExactOffsets = found.opened.checkpoints.wasClosedByDMQ && known.logStartOffset != nil
+            // Nothing could fill a hole at the start of an only copy, so an adopted one starts after it.
+            opening.hasExactOffsets =
+                found.opened.checkpoints.wasClosedByDMQ && known.logStartOffset != nil && !settings.isOnlyCopy
+        }
+        // The high watermark of such a log advances only with its own syncs.
+        if settings.isOnlyCopy, settings.durability == .synced, known.inventory != nil {
+            opening.committedEndOffset = known.highWatermark ?? .zero
         }
         return try RecoveredPartition.recoverUnsynced(opening, in: found.opened.directory, context)
     }

@@ -11,6 +11,9 @@ struct RecoveredLog {
     var snapshotOffset: Offset?
     var damage: [LogDamage] = []
     var leftovers = RepairLeftovers()
+    var deletedFiles = DeletedFiles()
+    /// Where the log has to be truncated before it is used; see `OlderLogState`.
+    var olderEndOffset: Offset?
     var logStartOffset = Offset.zero
     var logEndOffset = Offset.zero
     var purgedEndOffset = Offset.zero
@@ -86,7 +89,8 @@ public struct RecoveredPartition: @unchecked Sendable {
             } catch {
                 // Each further attempt expects damage in one more file.
                 guard opening.isRepairable, let name = LogError(reading: error).damagedFile?.name,
-                    name.baseOffset < opening.recoveryPoint ?? .zero, damagedFiles.insert(name).inserted
+                    name.kind == .log || name.baseOffset < opening.recoveryPoint ?? .zero,
+                    damagedFiles.insert(name).inserted
                 else { throw directory.writeFailed(error) }
                 opening.doubtedSegments.insert(name.baseOffset)
             }

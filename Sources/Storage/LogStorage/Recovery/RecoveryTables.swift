@@ -146,7 +146,7 @@ enum SegmentRecovery {
 enum TailAction: Equatable, Sendable {
     /// The segment ends here as expected; truncate any remaining bytes of the file.
     case accept
-    /// Truncate the file here and drop later segments. Their records were never acknowledged as durable.
+    /// Truncate the file here, and set the later batches and segments aside.
     case cut
     /// Keep the damaged bytes and report them; the log continues in a later segment.
     case reportDamage

@@ -54,18 +54,18 @@ extension LogManager {
         let write = noteLogStart(of: log, at: log.segments[count].baseOffset)
         do throws(LogError) {
             // The deletion goes on if this write fails on a full disk, because it is what frees space.
-            try log.startFileWork("log start offset", { _ in try write?.write() }) { [weak self] _ in
-                self?.deletePrefix(count, of: log, hasMore: hasMore)
+            try log.startFileWork("log start offset", { _ in try write?.write() }) { [weak self] error in
+                self?.deletePrefix(count, of: log, isRecorded: error == nil, hasMore: hasMore)
             }
         } catch {
             noteRetentionFailed(of: log, error)
         }
     }
 
-    private func deletePrefix(_ count: Int, of log: PartitionLog, hasMore: Bool) {
+    private func deletePrefix(_ count: Int, of log: PartitionLog, isRecorded: Bool, hasMore: Bool) {
         guard log.directory.failure == nil, !log.isClosed else { return }
         do throws(LogError) {
-            try log.deletePrefix(count) { [weak self] error in
+            try log.deletePrefix(count, isRecorded: isRecorded) { [weak self] error in
                 if hasMore, error == nil { self?.applyRetentionLater(to: log) }
             }
         } catch {

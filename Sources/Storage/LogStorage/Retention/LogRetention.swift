@@ -27,6 +27,9 @@ struct LogRetention {
     ) throws {
         sealed = try zip(segments.all, segments.all.dropFirst()).map { segment, next in
             var newest = try segment.newestMilliseconds()
+            if Self.lacksTimestamp(segment) {
+                newest = max(newest, try Self.newest(after: segment, segments, now))
+            }
             // The bucket keeps these records, so a timestamp in the future must not fill the disk
             // (KAFKA-20609).
             if configuration.remoteTier != nil, newest > now.rawValue { newest = next.createdMilliseconds }
@@ -35,6 +38,24 @@ struct LogRetention {
         byteCount = segments.byteCount
         (self.logStartOffset, self.highWatermark) = (logStartOffset, highWatermark)
         (self.now, self.configuration) = (now, configuration)
+    }
+
+    /// Whether the segment's newest record may be among its missing ones.
+    private static func lacksTimestamp(_ segment: LogSegment) -> Bool {
+        !segment.health.faults.isEmpty
+            && (segment.health.digests == nil || segment.knownLargestTimestamp == nil)
+    }
+
+    /// The time of a file says nothing about the records that it lacks. They expire with the next verified
+    /// segment, which was written after them, and not at all while there is none.
+    private static func newest(after segment: LogSegment, _ segments: SegmentList, _ now: Timestamp) throws
+        -> Int64
+    {
+        let later = segments.all[(segments.floorIndex(segment.baseOffset) ?? 0)...]
+        let verified = later.first {
+            $0.byteCount > 0 && $0.health.faults.isEmpty && $0.health.digests != nil
+        }
+        return try verified?.newestMilliseconds() ?? now.rawValue
     }
 
     /// How many of the first segments to delete.

@@ -21,9 +21,10 @@ extension PartitionLog {
         try directory.checkOnline()
         guard mayDelete else { return 0 }
         // Without this record the segments would count as lost. On a full disk they go all the same.
-        try? writeLogStart(max(segments[count].baseOffset, logStartOffset, checkpointed.notedLogStartOffset))
+        let start = max(segments[count].baseOffset, logStartOffset, checkpointed.notedLogStartOffset)
+        let isRecorded = (try? writeLogStart(start)) != nil
         try directory.checkOnline()
-        try deletePrefix(count)
+        try deletePrefix(count, isRecorded: isRecorded)
         return count
     }
 
@@ -58,10 +59,15 @@ extension PartitionLog {
     }
 
     /// Takes the first `count` segments out of the log, and starts renaming their files.
-    /// - Parameter then: called when that has ended, with its error.
-    func deletePrefix(_ count: Int, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError) {
+    /// - Parameters:
+    ///   - isRecorded: whether the new log start offset is in the checkpoint.
+    ///   - then: called when that has ended, with its error.
+    func deletePrefix(_ count: Int, isRecorded: Bool, then: @escaping (LogError?) -> Void = { _ in })
+        throws(LogError)
+    {
         defer { observer?.logAdvanced(self) }
         let newStart = segments[count].baseOffset
+        invariant(newStart <= highWatermark, "retention deletes uncommitted records of \(path)")
         // Advance the log start first. If a rename fails, the segments are already invisible to readers, and
         // the next retention check deletes them.
         if newStart > logStartOffset {
@@ -80,7 +86,7 @@ extension PartitionLog {
             // A crash must not keep the deletion and lose the name of the segment that follows.
             if isRolling { try names.sync() }
             for base in bases {
-                try place.setAsideSegment(base)
+                try RecordRemoval(.retention, from: place).markSegmentDeleted(base)
                 // Sync after each segment: a crash that kept an earlier one and lost a later one would leave
                 // a hole.
                 try names.sync()
@@ -89,18 +95,21 @@ extension PartitionLog {
             try place.removeSnapshots { $0 < newStart && $0 != newestSnapshot }
         }
         try startFileWork("retention", work) { [self] error in
-            noteSetAside(renamedCount.withLock { $0 }, of: deleted)
+            noteRenamed(renamedCount.withLock { $0 }, of: deleted, isRecorded: isRecorded)
             then(error)
         }
     }
 
     /// Schedules the removal of the first `count` segments, and takes the others back into the log.
-    private func noteSetAside(_ count: Int, of deleted: [LogSegment]) {
+    private func noteRenamed(_ count: Int, of deleted: [LogSegment], isRecorded: Bool) {
         segments.prepend(deleted[count...])
         guard count > 0 else { return }
         let due = lane.monotonicMilliseconds.addingSaturated(
             UInt64(max(0, configuration.fileDeleteDelayMilliseconds)))
-        for segment in deleted[..<count] { deletedFiles.add(segment, dueMilliseconds: due) }
+        for segment in deleted[..<count] {
+            deletedFiles.add(
+                segment, dueMilliseconds: due, unrecordedEnd: isRecorded ? nil : segments[0].baseOffset)
+        }
         logger.log(
             .info, "segments deleted",
             [
@@ -117,7 +126,9 @@ extension PartitionLog {
 
     /// Returns the due file removals as jobs for any thread, because removing a large file is slow.
     func takeDeletedFiles(all: Bool = false) -> [FileRemoval] {
-        deletedFiles.takeDue(at: all ? UInt64.max : lane.monotonicMilliseconds, in: place)
+        deletedFiles.takeDue(
+            at: all ? UInt64.max : lane.monotonicMilliseconds, recordedStart: checkpointed.logStartOffset,
+            in: place)
     }
 
     /// Predicts the segment that retention deletes next, assuming no appends, setting changes or
@@ -167,25 +178,6 @@ extension PartitionLog {
         try startFileWork("log start offset", { _ in try write.write() }) { [self] _ in
             checkpointed.endLogStartWrite()
             afterFileWork { [self] in if !isClosed { observer?.logAdvanced(self) } }
-        }
-    }
-}
-
-extension LogPlace {
-    /// Renames a segment's files to `.deleted`. The log file comes first, because recovery treats a segment
-    /// without a log file as deleted.
-    ///
-    /// If this throws `noSpace`, nothing has changed. An index that cannot be renamed on a full disk is
-    /// removed.
-    fileprivate func setAsideSegment(_ baseOffset: Offset) throws(IOError) {
-        for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
-            let path = filePath(kind, baseOffset)
-            guard try fileSystem.attributes(of: path) != nil else { continue }
-            do {
-                try fileSystem.rename(path, to: filePath(kind, baseOffset, suffix: .deleted))
-            } catch  where error.errno.meansNoSpace && kind != .log {
-                try fileSystem.remove(path)
-            }
         }
     }
 }

@@ -67,7 +67,7 @@ final class LogSegment {
         let isRecycled = place.directory.recycledFiles.give(
             to: path, segmentByteCount: configuration.segmentByteCount)
         let file = try place.fileSystem.open(path, isRecycled ? .readWrite : .createOrOpen)
-        if !isRecycled { try file.truncate(to: 0) }
+        if !isRecycled { try RecordRemoval(.leftover, from: place).cutUnused(file, of: baseOffset) }
         let segment = LogSegment(
             baseOffset: baseOffset, place: place, byteCount: 0,
             allocatedByteCount: isRecycled ? try file.byteCount() : 0, isSealed: false,
@@ -398,21 +398,20 @@ final class LogSegment {
     func trim() throws(IOError) {
         let file = try self.file()
         guard try file.byteCount() != byteCount else { return }
-        try file.truncate(to: byteCount)
+        try RecordRemoval(.neverAcknowledged, from: place).cut(file, of: baseOffset, at: byteCount)
         allocatedByteCount = byteCount
     }
 
     /// Truncates the segment at `position`, where the batch with `offset` (or a later one) begins, and makes
-    /// it active. The caller must sync the file.
+    /// it active. The caller must cut and sync the file before the next append.
     func truncate(to offset: Offset, position: Int64, configuration: LogConfiguration) throws {
+        invariant(offset >= baseOffset && position <= byteCount, "\(filePath) is cut outside its batches")
         if isSealed { try openForAppend(configuration: configuration) }
         try restartDigests()
         openedOffsetIndex?.truncate(removingFrom: offset)
         openedOffsetIndex?.truncate(removingFromPosition: position)
         openedTimeIndex?.truncate(removingFrom: offset)
         try transactionIndex.truncate(to: offset)
-        let file = try self.file()
-        try file.truncate(to: position)
         health.faults.removeAll { $0.positions.lowerBound >= position }
         health.mayEndEarly = false
         extendDigests()

@@ -39,18 +39,23 @@ struct SegmentList {
 
     /// Removes and returns the first `count` segments.
     mutating func removeFirst(_ count: Int) -> [LogSegment] {
+        invariant(count < all.count, "the active segment is deleted")
         defer { all.removeFirst(count) }
         return Array(all.prefix(count))
     }
 
     /// Removes and returns the segments from `index` on.
     mutating func removeFrom(_ index: Int) -> [LogSegment] {
+        invariant(index > 0, "a truncation leaves no segment")
         defer { all.removeSubrange(index...) }
         return Array(all[index...])
     }
 
     /// Puts `replacement` in the place of the segments in `range`.
     mutating func replace(_ range: Range<Int>, with replacement: LogSegment) -> [LogSegment] {
+        invariant(
+            range.count == all.count || replacement.baseOffset == all[range.lowerBound].baseOffset,
+            "segment \(replacement.baseOffset) replaces \(all[range.lowerBound].baseOffset)")
         let replaced = Array(all[range])
         all.replaceSubrange(range, with: [replacement])
         return replaced

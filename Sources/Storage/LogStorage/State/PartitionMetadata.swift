@@ -51,6 +51,22 @@ public struct PartitionMetadata: Hashable, Sendable {
         }
     }
 
+    /// Like `read(ofLog:)`, but takes a malformed or unreadable file for damage, and finds an ID in it if it
+    /// can.
+    static func salvage(ofLog directory: String, _ fileSystem: any FileSystem) throws -> (
+        topicID: TopicID?, isDamaged: Bool
+    ) {
+        do {
+            return (try read(ofLog: directory, fileSystem)?.topicID, false)
+        } catch let error as StateFileError {
+            if case .io(let cause) = error, !cause.meansUnreadable { throw error }
+            let path = LogLayout.path(directory, LogLayout.partitionMetadata)
+            let bytes = try SmallFile(path, maximumByteCount: maximumByteCount, fileSystem).bytes ?? []
+            let text = bytes.dropFirst("\(versionKey)0\n\(topicIDKey)".utf8.count).prefix(22)
+            return (UniqueID(base64: text).map { TopicID($0) }, true)
+        }
+    }
+
     /// Writes the file without a sync, for a log that has never held a record. The file is written this early
     /// because Kafka, started on this directory, would rename a log without it to `-stray`. A full disk is
     /// ignored.
@@ -107,4 +123,11 @@ public struct PartitionMetadata: Hashable, Sendable {
 
     /// The content of the file.
     public func encoded() -> [UInt8] { Array("\(Self.versionKey)0\n\(Self.topicIDKey)\(topicID)".utf8) }
+}
+
+extension TopicID {
+    /// Whether this ID is `other`, or differs from it in one character. Random IDs are never that similar.
+    func mayBeDamaged(_ other: TopicID) -> Bool {
+        zip("\(self)".utf8, "\(other)".utf8).count { $0 != $1 } <= 1
+    }
 }

@@ -43,7 +43,7 @@ extension PartitionLog {
         logger.log(
             .info, "log continues after its uploaded records",
             [LogField("partition", partition), LogField("from", logEndOffset), LogField("to", offset)])
-        try truncateFullyAndStart(at: offset)
+        try truncateFullyAndStart(at: offset, because: .freshCopy)
         if entries.isEmpty { return }
         producers.load(entries, endOffset: offset, now: lane.now)
         try directory.writing {

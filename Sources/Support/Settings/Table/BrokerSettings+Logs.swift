@@ -66,6 +66,13 @@ extension BrokerSettings {
         "dmq.disk.reserve.bytes", default: 128 << 20, .atLeast(0), .bytes,
         meaning: "appends to a log directory are rejected while its volume has fewer free bytes"
             + " than this; the metadata log may use the reserve")
+    public static let setAsideMilliseconds = BrokerSetting<Int64>(
+        "dmq.set.aside.ms", default: 604_800_000, .atLeast(0), .milliseconds,
+        meaning: "milliseconds for which records are kept that a recovery, a truncation or a repair has taken"
+            + " out of a log")
+    public static let setAsidePercent = BrokerSetting<Int>(
+        "dmq.set.aside.percent", default: 50, .integers(0...100),
+        meaning: "the largest share of a volume for set-aside records; they also give way to appends")
     public static let diskTimeoutMilliseconds = BrokerSetting<Int>(
         "dmq.disk.timeout.ms", default: 5000, .integers(100...3_600_000), .milliseconds,
         meaning: "other brokers take over from a log directory whose disk stalls for this many"
@@ -92,6 +99,7 @@ extension BrokerSettings {
             directoryFailureMilliseconds.descriptor, cordonedDirectories.descriptor,
             diskReserveBytes.descriptor, diskTimeoutMilliseconds.descriptor, diskFaultFile.descriptor,
             syncDelayMilliseconds.descriptor, segmentRecycleBytes.descriptor,
+            setAsideMilliseconds.descriptor, setAsidePercent.descriptor,
         ])
 
     public static let cleanerEnabled = BrokerSetting<Bool>(

@@ -9,6 +9,11 @@ public import SystemIO
 
 /// Prepares log directories for a cluster, before a node is started on them.
 public enum DirectoryFormat {
+    /// Has the next start take the logs of a stopped node's directory as they are.
+    public static func adopt(_ path: String, _ fileSystem: any FileSystem) throws {
+        try DirectoryAdoption.prepare(path, fileSystem)
+    }
+
     /// Writes down whose the directories of a node are: its own, and the cluster's. Those that have it
     /// already are left as they are; those of another node or cluster are refused.
     ///

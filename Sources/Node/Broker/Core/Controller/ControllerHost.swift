@@ -50,7 +50,6 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
     private(set) lazy var kafka = KafkaControllers(quorumMember)
-    private lazy var strays = StrayWatch(core.logs.store, workers)
     /// Set before the start.
     var parts: [any ControllerPart] = []
     /// Writes snapshots and makes plans, so that the lane waits for neither.
@@ -354,9 +353,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         controller.verifyMetadataLog(on: { [self] _, work, done in awaitFiles(work, then: done) }, then: then)
     }
 
-    /// Writes a snapshot if one is due, and looks after stray logs. About once a second.
+    /// Writes a snapshot if one is due. About once a second.
     func maintain() {
-        strays.update(controller)
         guard let job = controller.beginMaintenance() else { return }
         awaitFiles({ job.write() }, then: { [self] in controller.finish(job) })
     }

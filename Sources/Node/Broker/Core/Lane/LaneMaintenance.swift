@@ -7,7 +7,7 @@ internal import SystemIO
 internal import Transport
 
 /// The periodic duties of a lane: retention, checkpoints, compaction, and retries after a lack of disk space
-/// or file descriptors. On the first lane also metadata snapshots.
+/// or file descriptors. On the first lane also metadata snapshots and stray folders.
 final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on the lane only.
 
@@ -19,6 +19,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     private let workers: BlockingWork
     /// The paths of the log directories whose checkpoints are under way.
     private var checkpointing: Set<String> = []
+    private lazy var strays = core.logs.store.directories.map { StrayWatch($0.directory, broker) }
 
     /// How often logs are offered for compaction, and the metadata for a snapshot.
     private static let compactionMilliseconds: Int64 = 1_000
@@ -79,7 +80,10 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             core.compact()
             if core.logs.wantsCheckpoint { checkpoint() }
         case .snapshot:
-            broker.controller.host?.maintain()
+            if let host = broker.controller.host {
+                for watch in strays { watch.update(host.controller) }
+                host.maintain()
+            }
             let integrity = broker.controller.host?.controller.metadataLogIntegrity
             broker.controller.metadataLogIntegrity.withLock { $0 = integrity }
         case .retry:

@@ -114,6 +114,7 @@ final class ReplicaRoles {
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
         assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
         assignment.topicNumber = topicNumber
+        assignment.settings.isOnlyCopy = core.metadata.isOnlyCopy(image, of: topic.id)
         assignment.isMirrored = core.metadata.mirrors.isReadOnly(topic.id)
         assignment.hasSteppedDown = core.hasSteppedDown(from: image)
         if let limits = settings.localRetention {

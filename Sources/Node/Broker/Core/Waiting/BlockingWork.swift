@@ -22,6 +22,8 @@ enum BlockingResource: Hashable, Sendable {
     case scrubs(of: String)
     /// A log directory, for checks of suspect segments and for repairs.
     case repairs(in: String)
+    /// A log directory, for reading and removing its stray folders.
+    case strays(in: String)
     /// The `DiskMonitor` of a log directory, which waits for time to pass.
     case watch(of: String)
     /// A log directory, for its `DiskProbe`.

@@ -1,8 +1,10 @@
+internal import LogStorage
 internal import Settings
 
 /// The metrics about damage, repairs and the scrubber.
 struct IntegrityMetrics: ServiceMetrics {
     private let status: IntegrityStatus
+    private let setAside: [StrayFolder]
     /// `dmq.scrub.interval.ms`, against which alerts measure a pass's age.
     private let intervalMilliseconds: Int64
 
@@ -17,6 +19,7 @@ struct IntegrityMetrics: ServiceMetrics {
         guard let interval else { return nil }
         status = node.first.service(IntegrityService.self).status
         intervalMilliseconds = interval
+        setAside = node.first.core.logs.store.strayFolders.filter { $0.reason != nil }
     }
 
     func write(to writer: inout some MetricWriter) {
@@ -38,6 +41,13 @@ struct IntegrityMetrics: ServiceMetrics {
             "dmq_damage_given_up_offsets_total", .counter,
             "offsets of damaged records that an operator has given up",
             Int(status.givenUpOffsetCount))
+        writer.write(
+            "dmq_set_aside_bytes", .gauge,
+            "size of the records that were taken out of logs and are still kept",
+            setAside.reduce(0) { $0 + Int($1.byteCount) })
+        writer.write(
+            "dmq_set_aside_losses", .gauge, "set-aside folders that stand for a loss of acknowledged records",
+            setAside.count(where: \.isLoss))
         writer.write(
             "dmq_scrub_running", .gauge, "1 during a pass of the scrubber", status.scrub.isRunning ? 1 : 0)
         writer.write(

@@ -29,7 +29,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
         var giveUps: [GiveUpReply] = []
     }
 
-    static var apis: [ServedAPI] { ReadReplicaHandler.served + ScrubHandler.served }
+    static var apis: [ServedAPI] { ReadReplicaHandler.served + ScrubHandler.served + SetAsideHandler.served }
 
     static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { IntegrityMetrics(of: node) }
 

@@ -106,6 +106,7 @@ enum ScrubHandler {
                 .init(timeMilliseconds: $0.timeMilliseconds, path: $0.path, reason: $0.reason)
             })
         node.damage += broker.hooks.bucket?.damage ?? []
+        SetAsideHandler.describe(in: &node, core)
         return node
     }
 

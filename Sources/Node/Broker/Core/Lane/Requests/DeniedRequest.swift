@@ -44,6 +44,7 @@ extension ManageMirrorResponse: ExplainedResponse {}
 extension RemoveRaftVoterResponse: ExplainedResponse {}
 extension SchemaRegistryResponse: ExplainedResponse {}
 extension ScrubResponse: ExplainedResponse {}
+extension SetAsideResponse: ExplainedResponse {}
 extension ShareGroupHeartbeatResponse: ExplainedResponse {}
 extension UnregisterBrokerResponse: ExplainedResponse {}
 extension UpdateFeaturesResponse: ExplainedResponse {}

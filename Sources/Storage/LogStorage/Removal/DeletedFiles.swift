@@ -22,25 +22,35 @@ struct FileRemoval: Sendable {
 }
 
 /// Files of deleted segments, renamed to `.deleted`, that wait for `file.delete.delay.ms`.
+///
+/// A full disk may keep the new log start offset from being written. The time index then stays
+/// until a checkpoint has that offset, because it shows recovery that the segment was deleted and not lost.
 struct DeletedFiles {
-    private var entries: [(segment: LogSegment, dueMilliseconds: UInt64)] = []
+    private typealias Entry = (segment: LogSegment, dueMilliseconds: UInt64, unrecordedEnd: Offset?)
 
-    mutating func add(_ segment: LogSegment, dueMilliseconds: UInt64) {
-        entries.append((segment, dueMilliseconds))
+    private var entries: [Entry] = []
+
+    /// - Parameter unrecordedEnd: the new log start offset, if the checkpoint lacks it.
+    mutating func add(_ segment: LogSegment, dueMilliseconds: UInt64, unrecordedEnd: Offset?) {
+        entries.append((segment, dueMilliseconds, unrecordedEnd))
     }
 
     /// Returns the removals of the files whose delay has expired.
-    mutating func takeDue(at milliseconds: UInt64, in place: LogPlace) -> [FileRemoval] {
+    /// - Parameter recordedStart: the log start offset in the checkpoint.
+    mutating func takeDue(at milliseconds: UInt64, recordedStart: Offset, in place: LogPlace) -> [FileRemoval]
+    {
+        func isEvidence(_ entry: Entry) -> Bool { recordedStart < entry.unrecordedEnd ?? .zero }
         let due = entries.filter { $0.dueMilliseconds <= milliseconds }
-        if !due.isEmpty { entries.removeAll { $0.dueMilliseconds <= milliseconds } }
+        if !due.isEmpty { entries.removeAll { $0.dueMilliseconds <= milliseconds && !isEvidence($0) } }
         return due.map { entry in
             let base = entry.segment.baseOffset
             let path = place.filePath(.log, base, suffix: .deleted)
             // Reusing the file for a new segment overwrites it, so no reader may still hold it.
             let isUnused = entry.segment.releaseFileIsUnused()
+            let kinds = LogFileKind.indexes.filter { $0 != .timeIndex || !isEvidence(entry) }
             return FileRemoval(
                 directory: place.directory,
-                indexPaths: [LogFileKind.offsetIndex, .timeIndex, .transactionIndex].map {
+                indexPaths: kinds.map {
                     place.filePath($0, base, suffix: .deleted)
                 }, path: path, claim: isUnused ? place.directory.recycledFiles.claim(path) : nil)
         }

@@ -1,0 +1,40 @@
+public import RecordFormat
+
+/// Acknowledged records without which a log had to go on.
+public struct RecordLoss: Sendable {
+    let partition: TopicPartition
+    let reason: String
+    /// The records that are set aside; negative if they are not counted yet.
+    let keptCount: Int64
+
+    public init(_ partition: TopicPartition, reason: String, keptCount: Int64) {
+        (self.partition, self.reason, self.keptCount) = (partition, reason, keptCount)
+    }
+}
+
+extension Finding {
+    /// The losses that one finding describes.
+    private static let describedLossCount = 5
+
+    /// Nil unless the node has set acknowledged records aside.
+    /// - Parameter isVisible: whether the reader may know of a topic. Other partitions are only counted.
+    static func ofLosses(_ report: NodeIntegrity, isVisible: (String) -> Bool) -> Finding? {
+        if report.losses.isEmpty { return nil }
+        var seen: Set<TopicPartition> = []
+        let places = Diagnosis.list(
+            report.losses.map(\.partition).filter { seen.insert($0).inserted }, isVisible)
+        // Without the node: a past loss does not explain what is wrong with it now.
+        var finding = Finding(
+            .broken, .partitions,
+            "node \(report.node) had to go on without acknowledged records of \(places)",
+            remedy: "run dmq set-aside list, restore what is kept, then discard it")
+        finding.details = report.losses.filter { isVisible($0.partition.topic) }.prefix(describedLossCount)
+            .map {
+                let count =
+                    $0.keptCount < 0
+                    ? "its records are" : $0.keptCount == 1 ? "1 record is" : "\($0.keptCount) records are"
+                return "\($0.partition), \($0.reason): \(count) set aside"
+            }
+        return finding
+    }
+}

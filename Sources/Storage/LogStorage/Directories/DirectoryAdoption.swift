@@ -1,0 +1,29 @@
+public import SystemIO
+
+/// Has the next start take the logs of a directory as they are, after an operator has changed their files.
+public enum DirectoryAdoption {
+    /// Removes what dmq knows of the directory's earlier content. Without its epoch and the marker of a clean
+    /// shutdown, the broker also registers as one that may have lost records, so other replicas are
+    /// preferred.
+    /// - Throws: if `path` is no log directory, or a node uses it.
+    public static func prepare(_ path: String, _ fileSystem: any FileSystem) throws {
+        let properties = LogLayout.path(path, LogLayout.metaProperties)
+        guard try MetaProperties.read(properties, fileSystem) != nil else {
+            throw StateFileError.malformed(
+                path: properties, line: nil, reason: "it is missing; name a directory of log.dirs")
+        }
+        let lock: any DirectoryLock
+        do throws(IOError) {
+            lock = try fileSystem.lock(LogLayout.path(path, LogLayout.lockFile))
+        } catch {
+            guard error.errno == .busy else { throw error }
+            throw LogStoreError.locked(path: path, reason: "\(error)")
+        }
+        defer { withExtendedLifetime(lock) {} }
+        // The inventory goes last. Otherwise a crash could leave a broker that claims to have all records.
+        for name in [LogLayout.cleanShutdownMarker, LogLayout.brokerEpochFile, LogLayout.inventory] {
+            try SegmentSwap.removeIfPresent(LogLayout.path(path, name), fileSystem)
+            try fileSystem.syncDirectory(path)
+        }
+    }
+}

@@ -1,0 +1,60 @@
+internal import Base
+internal import RecordFormat
+internal import SystemIO
+
+// The steps of recovery that take records out of a log, or find that it has lost its last ones.
+extension LogRecovery {
+    /// Ends the log at the first invalid batch above the recovery point. The caller must sync the file.
+    mutating func cut(
+        _ segment: LogSegment, at position: Int64, _ facts: TailRecovery.Facts, _ defect: String
+    ) throws {
+        invariant(!facts.isBelowRecoveryPoint, "recovery cuts synced records off \(segment.filePath)")
+        let (file, base) = (try segment.file(), segment.baseOffset)
+        let tail = try CutTail(
+            of: file, segment: base, from: OffsetPosition(offset: log.logEndOffset, position: position))
+        let cutByteCount = try file.byteCount() - position
+        logger.log(
+            facts.end == .invalid || facts.reach != .last ? .warn : .info,
+            "log truncated after its last valid batch",
+            [
+                LogField("path", segment.filePath), LogField("position", position),
+                LogField("cutBytes", cutByteCount),
+                LogField("logEndOffset", log.logEndOffset),
+                LogField("reason", defect),
+            ])
+        let reason: RemovalReason =
+            tail.isDamaged ? .damagedTail : lacksCommittedRecords ? .missingEnd : .tornWrite
+        let removal = RecordRemoval(reason, from: place)
+        try removal.recordLoss()
+        hasRecordedLoss = reason.isLoss
+        // The invalid batch goes last, so that a start after another crash finds the same reason.
+        try dropSegments(laterBases, removal)
+        guard tail.isUnreadable else { return try removal.cut(file, of: base, at: position, end: tail.end) }
+        guard opening.isRepairable else { throw IOError(.read, file.path, .inputOutput) }
+        try removal.cutUnreadable(file, of: base, at: position)
+        _ = try segment.reopenForWriting()
+    }
+
+    /// Removes segments, newest first, with a sync after each, so that a crash leaves no gap in the log.
+    mutating func dropSegments(_ bases: ArraySlice<Offset>, _ removal: RecordRemoval) throws(IOError) {
+        for base in bases.reversed() {
+            let names = try names()
+            logger.log(
+                .warn, "segment removed from its log",
+                [LogField("path", place.filePath(.log, base)), LogField("reason", removal.reason.name)])
+            try removal.removeSegment(base)
+            try names.sync()
+        }
+    }
+
+    private var lacksCommittedRecords: Bool { log.logEndOffset < opening.committedEndOffset }
+
+    /// Finds out whether the only copy of a log has to go on without its last records.
+    mutating func noteMissingEnd() throws(IOError) {
+        guard opening.configuration.isOnlyCopy else { return }
+        log.olderEndOffset = try OlderLogState.endOffset(
+            of: log.segments, audit, wasShutDownCleanly: opening.wasShutDownCleanly)
+        guard lacksCommittedRecords, !hasRecordedLoss, log.olderEndOffset == nil else { return }
+        try RecordRemoval(.missingEnd, from: place).recordLoss()
+    }
+}

@@ -1,0 +1,29 @@
+internal import RecordFormat
+internal import SystemIO
+
+/// Recognizes a log whose files are intact, but older than the inventory, as in a copy of a running node.
+///
+/// If there is no other copy, nothing can repair such a log, and readers and coordinators would wait at its
+/// end for ever. So it goes on from there, as after a crash.
+enum OlderLogState {
+    /// Where the files of that earlier moment end; nil if the log is whole, or is damaged in any other way.
+    static func endOffset(of segments: SegmentList, _ audit: LogAudit, wasShutDownCleanly: Bool)
+        throws(IOError) -> Offset?
+    {
+        guard audit.inventory != nil,
+            let index = segments.all.firstIndex(where: { !$0.health.faults.isEmpty }),
+            case let segment = segments[index], segment.health.faults.count == 1,
+            segments.all[index...].allSatisfy({ !audit.showsDamage(of: $0.baseOffset) }),
+            segments.all[(index + 1)...].allSatisfy({ $0.byteCount == 0 })
+        else { return nil }
+        let fault = segment.health.faults[0]
+        let file = try segment.place.fileSystem.open(segment.filePath, .read)
+        // An orderly stop leaves no preallocated space, and no batch that is partly written.
+        if wasShutDownCleanly { return fault.positions.isEmpty ? fault.offsets.lowerBound : nil }
+        // Batches may follow the zeros, from a journal that was copied later.
+        if try WrittenBytes(file).isBlank(fault.positions) { return fault.offsets.lowerBound }
+        let start = OffsetPosition(offset: fault.offsets.lowerBound, position: fault.positions.lowerBound)
+        let tail = try CutTail(of: file, segment: segment.baseOffset, from: start)
+        return tail.end == start.position ? start.offset : nil
+    }
+}

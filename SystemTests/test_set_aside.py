@@ -1,0 +1,140 @@
+"""Records that a wrong decision takes out of a log: what the operator sees, and how they come back."""
+
+import json
+import shutil
+
+from confluent_kafka import Producer
+
+from clusters import Cluster
+from damaged_logs import SETTINGS, VALUES, create, flip_within, segments, write
+from harness import AUTHORIZER
+from scripts.waiting import PATIENCE_SECONDS, eventually
+
+ALARM = "without acknowledged records of events-0"
+
+
+def rows(text):
+    return [json.loads(line) for line in text.splitlines() if line.startswith("{")]
+
+
+def counted_folders(cluster, count):
+    """Waits until the brokers have read that many folders."""
+
+    def listed():
+        found = rows(cluster.dmq("set-aside", "list", "--json", status=None))
+        return len(found) == count and all(one["records"] is not None for one in found) and found
+
+    eventually(listed)
+    return listed()
+
+
+def records(cluster, topic):
+    """All that a reader of committed records gets, without the places."""
+    found = rows(cluster.dmq("consume", topic, "--exit", "--json"))
+    return [[one.get(name) for name in ("key", "value", "headers", "timestamp")] for one in found]
+
+
+def has_alarm(cluster):
+    return ALARM in " ".join(cluster.health().split())
+
+
+def write_transactions(cluster):
+    """Ten records each are committed, aborted and left open. The committed ones need several reads."""
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "payments"})
+    producer.init_transactions(PATIENCE_SECONDS)
+    for end in (producer.commit_transaction, producer.abort_transaction, None):
+        producer.begin_transaction()
+        for number in range(10):
+            value = b"v" * 200_000 if number else None
+            producer.produce("events", value, f"key {number}", headers={"step": str(number)})
+        assert producer.flush(PATIENCE_SECONDS) == 0
+        if end:
+            end(PATIENCE_SECONDS)
+
+
+def test_all_records_come_back_after_an_empty_replica_was_elected(system):
+    cluster = Cluster(system, {**SETTINGS, "transaction.state.log.num.partitions": "1"}, voters=1)
+    cluster.start(2, 3, 4)
+    create(cluster, {"events": [2, 3, 4]})
+    write(cluster, ["events"])
+    cluster.dmq("topic", "alter", "events", "-c", "segment.bytes=4000000")
+    cluster.catch_up()
+    write_transactions(cluster)
+    before = records(cluster, "events")[: len(VALUES) + 10]
+    for node in (4, 3, 2):
+        cluster.stop(node)
+
+    # The planted mistake: broker 4 forgets the log, and is made the leader.
+    shutil.rmtree(cluster.data(4) / "events-0")
+    cluster.dmq("cluster", "adopt", cluster.data(4))
+    cluster.start(4, waits=False)
+
+    def elect():
+        cluster.http(1, "/api/v1/metadata/elections", {"topic": "events", "partition": 0, "type": "UNCLEAN"})
+        return cluster.partitions("events")[0]["leader"] == 4
+
+    eventually(elect)
+    assert "broker 2 may have set more aside" in cluster.dmq("set-aside", "list", status=1)
+    cluster.start(2, 3)
+    folders = counted_folders(cluster, 2)
+    assert {(one["reason"], one["isLoss"], one["records"]) for one in folders} == {("shorter-leader", True, 52)}
+    assert records(cluster, "events") == []
+    assert has_alarm(cluster)
+
+    restore = ("set-aside", "restore", "events", "--to", "events", "--json")
+    assert rows(cluster.dmq(*restore, "--undecided", "--dry-run"))[0]["written"] == 42
+    (counts,) = rows(cluster.dmq(*restore))
+    assert (counts["written"], counts["aborted"], counts["undecided"]) == (32, 10, 10)
+    assert records(cluster, "events") == before
+
+    cluster.dmq("topic", "delete", "events")
+    eventually(lambda: not any(list(cluster.data(node).glob("*-stray")) for node in (2, 3)))
+
+
+def test_a_single_node_keeps_what_follows_damage_after_a_kill(system):
+    settings = {**SETTINGS, **AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}
+    cluster = Cluster(system, {**settings, "replica.high.watermark.checkpoint.interval.ms": 600_000}, voters=1)
+    create(cluster, {"events": [1]})
+    write(cluster, ["events"])
+    before = records(cluster, "events")
+    cluster.stop(1, kills=True)
+    flip_within(cluster.data(1) / "events-0", VALUES[7])
+    cluster.start(1)
+    (folder,) = counted_folders(cluster, 1)
+    assert (folder["reason"], folder["startOffset"], folder["endOffset"]) == ("damaged-tail", 8, 22)
+    assert has_alarm(cluster)
+    dump = system.run(system.dmq.with_name("dmq-dump-log"), "--print-data-log", folder["path"]).output
+    assert all(text in dump for text in ("damaged-tail", "record 08", "record 21"))
+
+    restore = ("set-aside", "restore", "events", "--to", "saved")
+    discard = ("set-aside", "discard", "events", "--execute")
+    cluster.dmq("acl", "add", "ANONYMOUS", "describe", "topic:events")
+    assert "Read" in cluster.dmq(*restore, status=1)
+    assert "Delete" in cluster.dmq(*discard, status=1)
+    cluster.dmq("acl", "add", "ANONYMOUS", "all", "topic:events")
+
+    assert "14 records written to saved-0" in cluster.dmq(*restore)
+    assert (records(cluster, "events"), records(cluster, "saved")) == (before[:7], before[8:])
+    assert "nothing was changed" in cluster.dmq(*discard[:-1])
+    assert has_alarm(cluster)
+    cluster.dmq(*discard)
+    cluster.dmq("cluster", "health")
+
+
+def test_a_give_up_keeps_the_old_segment_and_raises_no_alarm(system):
+    cluster = Cluster(system, SETTINGS, voters=1)
+    create(cluster, {"events": [1]})
+    write(cluster, ["events"])
+    assert "in use" in cluster.dmq("cluster", "adopt", cluster.data(1), status=1)
+    cluster.stop(1)
+    flip_within(cluster.data(1) / "events-0", VALUES[7])
+    damaged = segments(cluster.data(1) / "events-0")[1].read_bytes()
+    cluster.start(1)
+    cluster.dmq("cluster", "scrub", status=1)
+    cluster.dmq("cluster", "scrub", "--give-up", "events:0", "--execute")
+    (folder,) = counted_folders(cluster, 1)
+    assert [file.read_bytes() for file in cluster.data(1).glob("*-stray/*.log")] == [damaged]
+    assert "set-aside records" in cluster.dmq("cluster", "health")
+    restore = ("set-aside", "restore", "events", "--to", "events")
+    assert "without a known loss" in cluster.dmq(*restore, status=1)
+    assert "0 records written to events-0; skipped 4" in cluster.dmq(*restore, "--id", folder["id"])

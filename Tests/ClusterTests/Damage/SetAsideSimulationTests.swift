@@ -1,0 +1,56 @@
+import Base
+import KafkaProtocol
+import RecordFormat
+import SimulationKit
+import Testing
+
+@testable import Broker
+@testable import LogStorage
+
+@Suite("Set-aside records in a cluster")
+struct SetAsideSimulationTests {
+    private func list(_ cluster: ScriptedCluster, on id: Int32) throws -> [SetAsideResponse.Folder] {
+        try cluster.site.call(SetAsideRequest(), 0, of: id) { $0.body.folders }
+    }
+
+    enum Ending: CaseIterable { case deletion, retention, age }
+
+    @Test(
+        "records that a replica has copied again are no loss, and go when a bound is reached",
+        arguments: Ending.allCases)
+    func bounds(_ ending: Ending) throws {
+        try ScriptedCluster.run { cluster in
+            let partition = try cluster.create(
+                "orders", ending == .retention ? ["retention.ms": "15000"] : [:])[0]
+            try ScriptedWriter(cluster).writeRound()
+            try cluster.awaitReplicas()
+            try cluster.stop(2)
+            let folder = try #require(
+                cluster.files(on: 2).first { $0.kind == .log && $0.partition == partition }
+            ).path
+            let disk = cluster.simulation.machine(2).disk
+            let name = StrayFolder.name(
+                partition, .damagedTail, serial: 1,
+                milliseconds: cluster.simulation.clock.wallClockMilliseconds())
+            let source = LogLayout.parent(of: folder)
+            for file in [LogLayout.name(of: folder), LogLayout.partitionMetadata] {
+                disk.plant(
+                    "\(LogLayout.parent(of: source))/\(name)/\(file)",
+                    disk.writtenBytes("\(source)/\(file)") ?? [])
+            }
+            if ending == .age { cluster.simulation.settingChanges["dmq.set.aside.ms"] = "15000" }
+            try cluster.startAll()
+            try cluster.wait("the loss is cleared") { try list(cluster, on: 2).map(\.isLoss) == [false] }
+            cluster.simulation.run(milliseconds: 6000)
+            #expect(try list(cluster, on: 2).first?.recordCount ?? 0 > 0)
+            if ending == .deletion {
+                _ = try cluster.site.call(
+                    DeleteTopicsRequest(topicNames: ["orders"], timeoutMilliseconds: 1000), 5
+                ) { $0.body }
+            } else {
+                cluster.simulation.run(milliseconds: 8000)
+            }
+            try cluster.wait("the folder goes") { !disk.allPaths.contains { $0.contains(name) } }
+        }
+    }
+}
