@@ -12,6 +12,7 @@ from harness import RELEASED, ROOT, System
 from object_stores import KEY_ID, SECRET, MockStore
 from scripts.ports import reserve
 from stored_features import SOURCE_PORT
+from stored_schemas import PROFILE_PORT
 
 
 def pytest_addoption(parser):
@@ -33,6 +34,7 @@ def pytest_configure(config):
         for port in json.loads(file.read_text())["ports"]:
             reserve(port)
     reserve(SOURCE_PORT)
+    reserve(PROFILE_PORT)
 
 
 @pytest.hookimpl(trylast=True)

@@ -10,6 +10,7 @@ import shutil
 import pytest
 
 import stored_features
+import stored_schemas
 from harness import RELEASED, ROOT
 from scripts.ports import taking_turns
 
@@ -20,6 +21,7 @@ LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
 FEATURE_RELEASES = [
     release for release in RELEASES if (RELEASED / release / stored_features.ARCHIVE).exists()
 ]
+SCHEMA_RELEASES = [release for release in RELEASES if (RELEASED / release / stored_schemas.ARCHIVE).exists()]
 ENDS = ["clean", "killed"]
 # tools/test compares this file with the built module, through tools/client-interface.
 CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
@@ -71,6 +73,11 @@ def test_journals_queue_bucket_and_mirror_of_a_release_open_completely(system, r
         stored_features.compare(system, RELEASED / release)
 
 
+@pytest.mark.parametrize("release", SCHEMA_RELEASES)
+def test_schemas_their_backup_and_the_profile_of_a_release_open_completely(system, release):
+    stored_schemas.compare(system, RELEASED / release)
+
+
 @pytest.mark.parametrize("release", LATER_RELEASES)
 def test_public_declarations_of_the_client_of_a_release_exist(release):
     released = set((RELEASED / release / "client-interface.txt").read_text().splitlines()) - {""}
@@ -83,13 +90,11 @@ def test_public_declarations_of_the_client_of_a_release_exist(release):
     assert sorted(line for line in cases if line.partition(": case ")[0].rpartition(".")[0] in enums) == []
 
 
-# The lists of later releases contain that of the first.
-@pytest.mark.parametrize("release", [pytest.param(FIRST_RELEASE, marks=pytest.mark.release), *LATER_RELEASES])
 @pytest.mark.seconds(25)
-def test_commands_options_settings_rest_fields_and_metrics_of_a_release_exist(system, release):
+def test_commands_options_settings_rest_fields_and_metrics_of_all_releases_exist(system):
     broker = system.broker()
-    listed = RELEASED / release / "interfaces.json"
-    system.script("interfaces.py", "compare", system.dmq.parent, broker.address, listed)
+    listed = [RELEASED / release / "interfaces.json" for release in RELEASES]
+    system.script("interfaces.py", "compare", system.dmq.parent, broker.address, *listed)
     assert broker.stop() == 0
 
 
@@ -155,5 +160,7 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     with taking_turns(stored_features.SOURCE_PORT):
         stored_features.record(system, release)
         stored_features.compare(system, release)
+    stored_schemas.record(system, release)
+    stored_schemas.compare(system, release)
     if name := os.environ.get("DMQ_RECORD_RELEASE"):
         shutil.copytree(release, RELEASED / name)

@@ -1,7 +1,7 @@
 """What programs can use of a build: commands, options, settings, REST routes with their fields, metrics.
 
     interfaces.py read PROGRAMS HOST:PORT FILE        saves the list as JSON
-    interfaces.py compare PROGRAMS HOST:PORT FILE     prints each item of the list that is missing
+    interfaces.py compare PROGRAMS HOST:PORT FILE...  prints each item of the lists that is missing
 
 PROGRAMS is the directory with the built programs, HOST:PORT a broker of that build.
 
@@ -48,7 +48,7 @@ def commands(program, known):
     found, left = {}, [[]] + [command.split() for command in known]
     while left:
         words = left.pop()
-        text = help_text(program, words)
+        text = None if " ".join(words) in found else help_text(program, words)
         if text is None:
             continue
         found[" ".join(words)] = options(text)
@@ -96,10 +96,14 @@ def save(programs, bootstrap, path):
         file.write("\n")
 
 
-def compare(programs, bootstrap, path):
-    with open(path) as file:
-        expected = json.load(file)
-    faults = missing(expected, read(programs, bootstrap, expected["commands"]))
+def compare(programs, bootstrap, *paths):
+    lists = []
+    for path in paths:
+        with open(path) as file:
+            lists.append(json.load(file))
+    known = {name: {words for one in lists for words in one["commands"][name]} for name in PROGRAMS}
+    found = read(programs, bootstrap, known)
+    faults = sorted({fault for expected in lists for fault in missing(expected, found)})
     sys.exit("\n".join(f"missing: {fault}" for fault in faults) or None)
 
 
