@@ -28,12 +28,14 @@ private final class ChangingLeader {
     }
 
     /// After a gap in the epochs, another broker has led in between.
-    func elect(_ leader: Int32, epoch: Int32, inSync: [Int32]) {
+    func elect(
+        _ leader: Int32, epoch: Int32, inSync: [Int32], settings: LogConfiguration = LogConfiguration()
+    ) {
         fixture.core.replicas.apply(
             PartitionAssignment(
                 partition: partition, topicID: TopicID(UniqueID(high: 7, low: 7)), leader: leader,
                 leaderEpoch: LeaderEpoch(epoch), partitionEpoch: epoch, replicas: [1, 2],
-                inSyncReplicas: inSync, minimumInSyncReplicas: 1, settings: LogConfiguration()), nodeID: 1)
+                inSyncReplicas: inSync, minimumInSyncReplicas: 1, settings: settings), nodeID: 1)
     }
 
     var hasWaitingAppends: Bool { (try? fixture.core.leader(of: partition))?.hasWaitingAppends ?? false }
@@ -107,11 +109,42 @@ struct EndedLeadershipTests {
             broker.forward(TestBatches.batch(producerID: 5, producerEpoch: 0, sequence: sequence))
             broker.passTime()
         }
-        // The gap before the fourth batch ends the route.
+        // The gap before the fourth batch, as after one that has timed out here, ends the route.
         let expected: [ErrorCode] = [
-            .notLeaderOrFollower, .none, .none, .outOfOrderSequenceNumber, .notLeaderOrFollower,
+            .notLeaderOrFollower, .none, .none, .notLeaderOrFollower, .notLeaderOrFollower,
         ]
         #expect(broker.answers.map(\.error) == expected)
+    }
+
+    @Test(
+        "a producer's batch neither passes a refused one in flight, nor reports the gap",
+        arguments: [Int32(0), 1])
+    func refusalInFlight(refused: Int32) throws {
+        let broker = try ChangingLeader()
+        var settings = LogConfiguration()
+        settings.maximumBatchByteCount = 200
+        broker.elect(1, epoch: 0, inSync: [1], settings: settings)
+        broker.forward(TestBatches.batch())
+        broker.passTime()
+        for sequence in 0...refused + 1 {
+            let value = [UInt8](repeating: 1, count: sequence == refused ? 300 : 1)
+            broker.forward(
+                TestBatches.batch(value: value, producerID: 5, producerEpoch: 0, sequence: sequence))
+        }
+        broker.passTime()
+        #expect(broker.answers.suffix(2).map(\.error) == [.messageTooLarge, .notLeaderOrFollower])
+        #expect(try broker.logEndOffset() == 1 + Int64(refused))
+    }
+
+    @Test("the batches of a new producer follow its first one in their order")
+    func newProducer() throws {
+        let broker = try ChangingLeader()
+        broker.elect(1, epoch: 0, inSync: [1])
+        for (epoch, sequence): (Int16, Int32) in [(0, 0), (0, 1), (1, 0), (1, 1), (1, 2)] {
+            broker.forward(TestBatches.batch(producerID: 5, producerEpoch: epoch, sequence: sequence))
+        }
+        broker.passTime()
+        #expect(broker.answers.map(\.baseOffset.rawValue) == [0, 1, 2, 3, 4])
     }
 
     @Test("producers do not wait for a new leader that cannot be reached")

@@ -39,6 +39,9 @@ struct ForwardedRecords {
 /// The leader may not have heard of its election yet. So the first batch goes alone, again and again, until
 /// it is not refused with NOT_LEADER_OR_FOLLOWER; the others follow then. Once a batch has failed, later
 /// ones are refused, because they would overtake it.
+///
+/// Batches that are in flight by then rely on the leader's check of sequence numbers. That check begins with
+/// a producer's first batch, so its later ones wait until the leader has accepted that.
 final class ForwardingRoute {
     private enum State { case probing, open, broken }
 
@@ -50,8 +53,11 @@ final class ForwardingRoute {
     private var attemptsLeft = 200
     /// The producers whose sequence numbers the leader checks. It accepts any number from others.
     private var knownProducers: Set<ProducerID>
+    /// The later batches of producers whose first batch has no answer yet.
+    private var laterBatches: [ProducerID: [(ForwardedRecords, (ProduceAnswer) -> Void)]] = [:]
 
     private static let pauseMilliseconds: Int64 = 1
+    private static let gapReason = "the producer's earlier records may be missing"
 
     init(_ core: LaneCore, to leader: PeerBroker, knownProducers: [ProducerID]) {
         self.knownProducers = Set(knownProducers)
@@ -60,12 +66,25 @@ final class ForwardingRoute {
     }
 
     func send(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) {
-        if let header = try? RecordBatchHeader(parsing: records.records.bytes), header.hasProducerID {
-            guard header.baseSequence.rawValue == 0 || knownProducers.contains(header.producerID) else {
-                return done(ProduceAnswer(unsent: "the producer's earlier records may be missing"))
-            }
-            knownProducers.insert(header.producerID)
+        guard let header = try? RecordBatchHeader(parsing: records.records.bytes), header.hasProducerID else {
+            return enqueue(records, done)
         }
+        let producer = header.producerID
+        if laterBatches[producer] != nil {
+            return laterBatches[producer, default: []].append((records, done))
+        }
+        if knownProducers.contains(producer) { return enqueue(records, done) }
+        guard header.baseSequence.rawValue == 0 else { return done(ProduceAnswer(unsent: Self.gapReason)) }
+        laterBatches[producer] = []
+        enqueue(records) { [self] answer in
+            // The answer may cause further batches, which must queue up after those that wait.
+            done(answer)
+            if answer.error == .none { knownProducers.insert(producer) }
+            for (records, done) in laterBatches.removeValue(forKey: producer) ?? [] { send(records, done) }
+        }
+    }
+
+    private func enqueue(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) {
         if state != .probing { return transmit(records, done) }
         waiting.append((records, done))
         if waiting.count == 1 { sendFirst() }
@@ -101,10 +120,13 @@ final class ForwardingRoute {
             switch result {
             case .success(let answer):
                 guard let response = answer.body.responses.first?.partitionResponses.first else {
+                    state = .broken
                     return done(ProduceAnswer(.unknownServerError))
                 }
                 if state == .open && response.errorCode != .none { state = .broken }
-                done(ProduceAnswer(forwarded: response))
+                // A producer that hears of a gap may send its open batches again under a new epoch.
+                let isGap = response.errorCode == .outOfOrderSequenceNumber
+                done(isGap ? ProduceAnswer(unsent: Self.gapReason) : ProduceAnswer(forwarded: response))
             case .failure(.unreachable(let attempts)):
                 done(ProduceAnswer(unsent: attempts.joined(separator: "; ")))
             case .failure(let error):
