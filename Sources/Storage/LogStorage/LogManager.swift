@@ -106,7 +106,7 @@ public final class LogManager: RecoveryPointKeeper {
     }
 
     private func emptiestDirectory() -> OpenedDirectory? {
-        var online = store.onlineDirectories
+        var online = store.partitionDirectories.filter { $0.directory.failure == nil }
         if online.count > 1, !cordonedPaths.isEmpty {
             let open = online.filter { !cordonedPaths.contains($0.directory.path) }
             if !open.isEmpty { online = open }

@@ -6,6 +6,8 @@ public import SystemIO
 public struct LogStoreConfiguration: Sendable {
     /// `log.dirs`: absolute paths, one per disk.
     public var directoryPaths: [String]
+    /// The last of `directoryPaths`, if that is a `metadata.log.dir` which gets no partitions.
+    public var metadataOnlyPath: String?
     /// `node.id`, which must match `meta.properties` in each directory.
     public var nodeID: Int32 = 1
     /// The cluster ID that the directories must have; nil accepts the ID stored in them.
@@ -177,7 +179,7 @@ public final class LogStore: Sendable {
                 }
             }
         }
-        guard !opened.isEmpty else {
+        guard opened.contains(where: { $0.directory.path != configuration.metadataOnlyPath }) else {
             throw .allOffline(reason: leftOut.map { "\($0.path): \($0.reason)" }.joined(separator: ", "))
         }
         directories = opened
@@ -192,6 +194,14 @@ public final class LogStore: Sendable {
 
     /// The log directories that have not failed.
     public var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
+
+    /// The directory that has nothing but the metadata log, if there is one.
+    public var metadataOnlyPath: String? { configuration.metadataOnlyPath }
+
+    /// The directories of `log.dirs`. As in Kafka, the controller knows only these.
+    public var partitionDirectories: [OpenedDirectory] {
+        directories.filter { $0.directory.path != metadataOnlyPath }
+    }
 
     /// Checks free space and file descriptors for all log directories; see `LogDirectory.watch`.
     public func watchDirectories() {
@@ -220,14 +230,14 @@ public final class LogStore: Sendable {
     /// The clean shutdown marker, if every log directory has one with the same broker epoch. Nil if the last
     /// shutdown was unclean, or if the broker did not use all of these directories then.
     public var cleanShutdown: CleanShutdownMarker? {
-        let markers = Set(directories.map(\.cleanShutdown))
+        let markers = Set(partitionDirectories.map(\.cleanShutdown))
         return markers.count == 1 ? markers.first ?? nil : nil
     }
 
     /// The broker epoch of the last registration before this startup; nil if the directories disagree,
     /// because not all of them were in use then.
     public var lastBrokerEpoch: Int64? {
-        let epochs = Set(directories.map(\.lastBrokerEpoch))
+        let epochs = Set(partitionDirectories.map(\.lastBrokerEpoch))
         return epochs.count == 1 ? epochs.first ?? nil : nil
     }
 

@@ -142,6 +142,15 @@ struct DirectoryOpener {
         try fileSystem.syncDirectory(parent)
     }
 
+    /// A new disk joins the cluster of the node's other directories, also of those that are opened later.
+    private var clusterOfOtherDirectories: String? {
+        for other in configuration.directoryPaths where other != path {
+            let file = LogLayout.path(other, LogLayout.metaProperties)
+            if let properties = try? MetaProperties.read(file, fileSystem) { return properties.clusterID }
+        }
+        return nil
+    }
+
     /// Reads `meta.properties`, or writes it for a new directory.
     private func ownerProperties(
         clusterID: inout String?, newID: () -> UniqueID
@@ -150,7 +159,8 @@ struct DirectoryOpener {
         let found = try attempt { () throws(StateFileError) in try MetaProperties.read(file, fileSystem) }
         let given = configuration.directoryIDs[path]
         guard var properties = found else {
-            let cluster = clusterID ?? configuration.newClusterID ?? newID().description
+            let cluster =
+                clusterID ?? clusterOfOtherDirectories ?? configuration.newClusterID ?? newID().description
             clusterID = cluster
             let made = MetaProperties(
                 clusterID: cluster, nodeID: configuration.nodeID, directoryID: given ?? DirectoryID(newID()))

@@ -62,7 +62,7 @@ final class DiskTroubleReporter: @unchecked Sendable {
             resign(host.controller)
         }
         var troubles: [DirectoryID: DiskTrouble] = [:]
-        for opened in core.logs.store.directories {
+        for opened in core.logs.store.partitionDirectories {
             if let id = opened.properties.directoryID { troubles[id] = opened.directory.trouble }
         }
         host.membership.report(diskTroubles: troubles)

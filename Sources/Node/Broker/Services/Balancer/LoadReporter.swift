@@ -103,7 +103,9 @@ final class LoadReporter {
 
     /// Reports if the last report was long ago. A single node with one log directory has nothing to gain.
     func keepAlive() {
-        if host.quorumMember.isAlone, core.logs.store.directories.count == 1, !host.hasMovesInside { return }
+        if host.quorumMember.isAlone, core.logs.store.partitionDirectories.count == 1, !host.hasMovesInside {
+            return
+        }
         if core.lane.now >= lastReport.adding(milliseconds: Self.idleMilliseconds) {
             send(afterMilliseconds: 0)
         }
@@ -182,7 +184,7 @@ final class LoadReporter {
     }
 
     private var directories: [ReportLoadRequest.Directory] {
-        core.logs.store.directories.map { opened in
+        core.logs.store.partitionDirectories.map { opened in
             let directory = opened.directory
             let space = directory.failure == nil ? directory.space : nil
             return ReportLoadRequest.Directory(
@@ -222,7 +224,7 @@ final class LoadReporter {
         guard let broker, let topic = core.metadata.topics[move.topicID] else { return }
         let partition = TopicPartition(topic: topic.name, partition: move.partitionIndex)
         if move.lane >= 0 { return broker.moveToLane(partition, Int(move.lane)) }
-        let directories = core.logs.store.directories
+        let directories = core.logs.store.partitionDirectories
         guard directories.indices.contains(Int(move.directory)) else { return }
         let path = directories[Int(move.directory)].directory.path
         broker.owner(of: partition).perform { _ = $0.mover.move(partition, to: path) }
