@@ -98,6 +98,7 @@ extension ScrubResponse.Node {
         report.passAge = age(of: finishedTimeMilliseconds)
         report.uptime = age(of: startTimeMilliseconds) ?? .zero
         report.interval = .milliseconds(intervalMilliseconds)
+        report.unmetSafeguards = UnmetSafeguardsField.text(in: unknownTaggedFields)
         return report
     }
 }

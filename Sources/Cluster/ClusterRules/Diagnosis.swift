@@ -33,6 +33,7 @@ public struct Diagnosis: Sendable {
         for report in facts.integrity { problems += Finding.ofDamage(report, isVisible: isVisible) }
         if let finding = Finding.ofOverdueScrubs(facts.integrity) { addCause(finding) }
         for finding in facts.blockers { addCause(finding) }
+        problems += facts.integrity.compactMap(Finding.ofUnmetSafeguards)
         if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }
         problems = problems.filter { $0.severity == .broken } + problems.filter { $0.severity != .broken }
     }

@@ -12,6 +12,16 @@ extension Finding {
         return finding
     }
 
+    /// The node runs with settings that would stop a new one; nil if it has none.
+    static func ofUnmetSafeguards(_ report: NodeIntegrity) -> Finding? {
+        guard let lines = report.unmetSafeguards else { return nil }
+        var finding = Finding(
+            .atRisk, .broker, "node \(report.node) ignores settings about access or the place of its data",
+            remedy: "correct them, and restart the node", nodes: [report.node])
+        finding.details = lines.split(separator: "\n").map(String.init)
+        return finding
+    }
+
     /// The setting through which the brokers of older Kafka clusters find each other.
     public static let zooKeeperSetting = "zookeeper.connect"
 

@@ -36,6 +36,8 @@ public struct NodeIntegrity: Sendable {
     public var uptime = Duration.zero
     /// The time between passes; zero if they run only on request.
     public var interval = Duration.zero
+    /// A line for each setting or file about access or the place of data that has no effect on the node.
+    public var unmetSafeguards: String?
 
     public init(node: Int32) { self.node = node }
 

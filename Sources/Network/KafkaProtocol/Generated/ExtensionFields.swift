@@ -856,6 +856,21 @@ public enum TracksDemotionsField {
     }
 }
 
+/// In `ScrubResponse.Node`: A line for each safeguard that the node does not apply.
+public enum UnmetSafeguardsField {
+    public static let tag: UInt32 = 10050
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `ListOffsetsRequest.ListOffsetsPartition`: From another broker: the committed offset of each consumer
 /// whose lag is wanted. The response has three numbers for each under the same tag. That is also the tag of
 /// `RetentionReportField`, which other brokers never get.
