@@ -121,14 +121,22 @@ def test_the_secrets_folder_of_the_apache_image(system, host):
 
 
 @pytest.mark.parametrize("folder", ["/mnt/shared/config", "/etc/kafka/docker", "/bitnami/kafka/config"])
-def test_a_mounted_file_that_is_not_read_is_named(host, folder):
+def test_a_mounted_file_applies_and_only_that_of_bitnami_wins_over_variables(host, folder):
     node = host.add("kafka")
-    node.mounts[folder] = host.volume({"server.properties": b"num.partitions=3\n"})
-    remedy = f"server --config {folder}/server.properties"
+    node.mounts[folder] = host.volume({"server.properties": b"node.id=3\nlog.dirs=/var/lib/dmq/own\n"})
+    node.environment = {"KAFKA_NODE_ID": "4"}
     node.start()
-    node.wait_until_healthy()
-    assert remedy in node.log()
-    assert "is not read" not in node.run("dmq", *remedy.split(), "--check").output
+    node.wait_until("the banner", lambda: "data in /var/lib/dmq/own" in node.log())
+    assert f"dmq node {3 if 'bitnami' in folder else 4}," in node.log()
+    assert "is not read" not in node.log()
+
+
+def test_a_mounted_script_with_access_control_stops_a_new_node(host):
+    node = host.add("kafka")
+    script = b'echo "authorizer.class.name=a.B" >>server.properties\n'
+    node.mounts["/docker-entrypoint-initdb.d"] = host.volume({"acls.sh": script})
+    node.start()
+    assert node.wait() == 2 and "acls.sh runs only if" in node.log()
 
 
 @pytest.mark.parametrize("point, data", [("/bitnami/kafka", "data"), ("/bitnami", "kafka/data")])

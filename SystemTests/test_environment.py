@@ -98,7 +98,6 @@ def test_names_follow_the_rules_of_the_images(system):
             "KAFKA_DMQ_LOG_LEVEL": "warn",
             "DMQ_LANES": "2",
             "DMQ_LOG_RETENTION_MS": "1h",
-            "DMQ_OTLP_ENDPOINT": "http://user:secret@localhost:4318",
         },
     ) == {
         "listener.name.my_host.scram-sha-256.sasl.jaas.config": "[hidden]",
@@ -110,8 +109,9 @@ def test_names_follow_the_rules_of_the_images(system):
         "dmq.log.level": "warn",
         "dmq.lanes": "2",
         "log.retention.ms": "3600000",
-        "dmq.otlp.endpoint": "[hidden]",
     }
+    checked = check(system, {"DMQ_OTLP_ENDPOINT": "http://user:secret@localhost:4318"})
+    assert "dmq.otlp.endpoint=[hidden]" in checked.output and "secret" not in checked.output
 
 
 def test_listeners_follow_the_advertised_ones_unless_they_are_set(system):

@@ -24,6 +24,7 @@ OVER_PLAIN = {"sasl.enabled.mechanisms": "PLAIN", "listener.name.clients.plain.s
         ({"ssl.engine.factory.class": "a.B"}, "ssl.keystore.location"),
         ({"create.topic.policy.class.name": "a.B"}, "dmq acl add"),
         ({PREFIX + "sasl.jaas.config": JAAS}, "oauth.valid.issuer.uri use sasl.oauthbearer.expected.issuer"),
+        ({PREFIX + "sasl.jaas.config": JAAS, KEYS: "file:///keys"}, "set sasl.oauthbearer.expected.issuer"),
         (OVER_PLAIN, KEYS),
     ],
 )
@@ -40,6 +41,7 @@ def test_options_that_remain_are_warned_of_and_a_client_names_its_own(system):
         PREFIX + "sasl.jaas.config": JAAS,
         PREFIX + "sasl.login.callback.handler.class": "io.strimzi.Login",
     }
+    settings[PREFIX + "sasl.oauthbearer.expected.issuer"] = "issuer"
     address = system.broker({**BEARER, **settings}).address
     log = "".join(system.logs().values())
     assert "oauth.groups.claim has no equivalent" in log and "hush" not in log

@@ -87,6 +87,7 @@ import Testing
         arguments: [
             ["authorizer.class.name", "com.example.A", "blocker: broker 1: dmq would not start"],
             ["create.topic.policy.class.name", "com.example.P", "blocker: broker 1: dmq would not start"],
+            ["listener.name.gone.ssl.client.auth", "required", "blocker: broker 1: dmq would not start"],
             ["config.providers", "file", "blocker: broker 1: dmq does not expand"],
             ["listeners", "SASL_SSL://:9092", "blocker: broker 1: dmq has no Kerberos"],
             ["metric.reporters", "com.example.R", "difference: broker 1: dmq does not run"],

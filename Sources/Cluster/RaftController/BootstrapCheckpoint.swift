@@ -107,14 +107,17 @@ extension Controller {
             + formatted.credentials.records
     }
 
-    /// Reads the user credentials in this node's metadata log, committed or not, and returns them with the
-    /// log end offset. For use before `start`, when the node does not know yet which records are committed.
-    public func localCredentials() throws(MetadataLogError) -> (CredentialsImage, Offset) {
+    /// Reads the metadata in this node's log, committed or not. For use before `start`, when the node does
+    /// not know yet which records are committed.
+    public func localMetadata() throws(MetadataLogError) -> MetadataImage {
         var metadata = try quorum.log.load()
         var delta = MetadataDelta()
-        let end = quorum.log.log.logEndOffset
-        try quorum.log.replay(into: &metadata, upTo: end, noting: &delta)
-        if metadata.image.features.isEmpty { return (quorum.log.bootstrapImage.credentials, end) }
-        return (metadata.image.credentials, end)
+        try quorum.log.replay(into: &metadata, upTo: quorum.log.log.logEndOffset, noting: &delta)
+        return metadata.image.features.isEmpty ? quorum.log.bootstrapImage : metadata.image
+    }
+
+    /// The user credentials of `localMetadata`, and the log end offset.
+    public func localCredentials() throws(MetadataLogError) -> (CredentialsImage, Offset) {
+        (try localMetadata().credentials, quorum.log.log.logEndOffset)
     }
 }

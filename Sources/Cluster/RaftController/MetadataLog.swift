@@ -3,7 +3,7 @@ public import ClusterMetadata
 public import LogStorage
 internal import RaftConsensus
 public import RecordFormat
-internal import SystemIO
+public import SystemIO
 
 /// The metadata that result from a snapshot and the log's records up to `endOffset`.
 public struct LoadedMetadata: Sendable {
@@ -93,11 +93,14 @@ public final class MetadataLog {
     private static func directory(
         in store: LogStore, _ wanted: String?, _ policy: MetadataLossPolicy
     ) throws(MetadataLogError) -> OpenedDirectory {
-        if let holder = store.directory(holding: partition) { return holder }
-        let online = store.onlineDirectories
+        let hasOwnDirectory = store.metadataOnlyPath != nil
+        if !hasOwnDirectory, let holder = store.directory(holding: partition) { return holder }
+        let (online, wanted) = (store.onlineDirectories, store.metadataOnlyPath ?? wanted)
         let usual = store.status.first { $0.path == wanted } ?? store.status[0]
         // The only voter would begin an empty cluster, to which all its other logs are strays.
-        if let failure = usual.failure, !policy.namesOthers, online.contains(where: holdsLogs) {
+        if let failure = usual.failure,
+            hasOwnDirectory || !policy.namesOthers && online.contains(where: holdsLogs)
+        {
             throw .log(.directoryOffline(path: usual.path, reason: "it has the metadata log: \(failure)"))
         }
         guard let opened = online.first(where: { $0.directory.path == wanted }) ?? online.first else {
@@ -110,6 +113,17 @@ public final class MetadataLog {
         let entries = try? opened.directory.fileSystem.contents(ofDirectory: opened.directory.path)
         return entries?.contains { $0.kind == .directory && LogLayout.parse(directoryName: $0.name) != nil }
             ?? true
+    }
+
+    /// The path of a topic's partition in the directory at `path`; nil if it has none.
+    public static func anyPartition(in path: String, _ fileSystem: any FileSystem) throws(IOError) -> String?
+    {
+        let names = try fileSystem.contents(ofDirectory: path).filter { $0.kind == .directory }.map(\.name)
+        let found = names.filter { name in
+            LogLayout.parse(directoryName: name).map { $0.suffix == nil && $0.partition != partition }
+                ?? false
+        }
+        return found.min().map { LogLayout.path(path, $0) }
     }
 
     private static func adopt(

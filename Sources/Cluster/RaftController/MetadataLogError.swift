@@ -18,6 +18,8 @@ public enum MetadataLogError: Error, Sendable, CustomStringConvertible {
     case damagedSnapshot(String)
     /// Records are damaged or missing, and this node cannot fetch them from another voter.
     case lostRecords(path: String, cause: String, from: Offset)
+    /// The log has no records, although the node has partitions, such as the one at the path `partition`.
+    case missing(path: String, partition: String)
 
     /// Whether the files do not hold what was written. A record that this release cannot decode is no damage.
     var isDamage: Bool {
@@ -49,6 +51,10 @@ public enum MetadataLogError: Error, Sendable, CustomStringConvertible {
             "the metadata log \(path) is damaged, and no other voter can replace its records from offset "
                 + "\(offset) on: \(cause); nothing was deleted. Restore the folder from a copy, run dmq "
                 + "cluster recover-quorum on a node with an intact log, or run it here with --accept-loss"
+        case .missing(let path, let partition):
+            "the metadata log \(path) is missing or empty, and no new cluster begins beside partitions such "
+                + "as \(partition); unless another voter has the log, mount its disk, name its directory in "
+                + "metadata.log.dir, or restore it from a copy"
         case .gap(let path, let start, let snapshot):
             "the metadata log \(path) begins at offset \(start) and "
                 + (snapshot.map { "its newest valid snapshot ends at \($0.endOffset)" }

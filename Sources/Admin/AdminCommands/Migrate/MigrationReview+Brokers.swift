@@ -56,6 +56,13 @@ extension MigrationReview {
                 isAccess ? .blocker : .difference,
                 "\(name) was set at run time, and dmq reads it only from the file; move it there", subject)
         }
+        let known = broker.settings.compactMapValues { $0 }.filter {
+            Self.startError($0.key, $0.value) == nil
+        }
+        let safeguards = SafeguardReview(SettingValues().replacing(.file, with: known).values)
+        for text in safeguards.unmet(known.map { GivenSetting($0.key, $0.value) }).sorted() {
+            add(.blocker, "dmq would not start: \(text)", subject)
+        }
         if Self.usesKerberos(broker) {
             add(.blocker, "dmq has no Kerberos; move to SCRAM or OAUTHBEARER", subject)
         }

@@ -26,7 +26,7 @@ struct MetadataOpening: Sendable {
     let election: StoredElectionState
     let committedOffset: Offset
     /// The damage that was found, or nil.
-    let cause: String?
+    private(set) var cause: String?
     /// The log end that completes the repair; nil if none is under way.
     let formerEnd: OffsetAndEpoch?
 
@@ -47,7 +47,26 @@ struct MetadataOpening: Sendable {
             }
             formerEnd = found.keptEnd
         }
-        return try MetadataOpening(found, formerEnd: formerEnd, settings, store)
+        guard formerEnd ?? .empty == .empty, found.keptEnd == .empty,
+            let example = try anyPartition(in: store)
+        else { return try MetadataOpening(found, formerEnd: formerEnd, settings, store) }
+        // Partitions prove that the log has had records. So this node must neither stand for election nor
+        // vote for another empty log: a new cluster would make strays of all partitions.
+        let missing = MetadataLogError.missing(path: folder.path, partition: example)
+        guard policy.namesOthers else { throw missing }
+        var opening = try MetadataOpening(
+            found, formerEnd: OffsetAndEpoch(offset: 1, epoch: 0), settings, store)
+        opening.cause = "\(missing)"
+        return opening
+    }
+
+    private static func anyPartition(in store: LogStore) throws(IOError) -> String? {
+        for directory in store.onlineDirectories.map(\.directory) {
+            if let path = try MetadataLog.anyPartition(in: directory.path, directory.fileSystem) {
+                return path
+            }
+        }
+        return nil
     }
 
     private static func allowsLoss(_ policy: MetadataLossPolicy, _ found: MetadataInspection) -> Bool {

@@ -167,6 +167,7 @@ final class NodeAssembly: @unchecked Sendable {
     ) throws(ControllerError) -> MetadataImage? {
         let host = try startController(ports)
         var registration = registration(ports)
+        if let id = vacatedDirectory(host) { registration.directories.append(id) }
         let ownMetadata = try host.start(registering: registration)
         startWatches(gaveUp: gaveUp)
         if let ownMetadata { return ownMetadata }
@@ -211,10 +212,23 @@ final class NodeAssembly: @unchecked Sendable {
         var command = RegisterBroker(
             brokerID: configuration.nodeID, incarnationID: DirectoryFormat.newID(), endpoints: endpoints,
             rack: configuration.settings[BrokerSettings.rack],
-            directories: store.onlineDirectories.compactMap(\.properties.directoryID), isAlive: true,
+            directories: lanes.first.core.directoryIDs { $0.failure == nil }, isAlive: true,
             wasShutDownCleanly: false)
         command.describeLastRun(store, configuration.settings)
         return command
+    }
+
+    /// The ID of the metadata log's own directory, if the metadata place replicas there and all of them were
+    /// moved to `log.dirs` by hand. The broker registers it once more, or they would count as lost.
+    private func vacatedDirectory(_ host: ControllerHost) -> DirectoryID? {
+        guard store.metadataOnlyPath != nil, let id = store.directories.last?.properties.directoryID,
+            let image = try? host.controller.localMetadata()
+        else { return nil }
+        let assigned = image.topics.all.flatMap { topic in
+            topic.partitions.indices.filter { topic.partitions[$0].directory(of: configuration.nodeID) == id }
+                .map { TopicPartition(topic: topic.name, partition: Int32($0)) }
+        }
+        return !assigned.isEmpty && assigned.allSatisfy { store.directory(holding: $0) != nil } ? id : nil
     }
 
     /// Starts what a node needs even while it waits for its cluster.

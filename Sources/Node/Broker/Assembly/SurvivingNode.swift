@@ -31,7 +31,9 @@ public final class SurvivingNode {
         acceptsLoss: Bool = false, logger: Logger
     ) throws(Failure) {
         // Opening would format what is missing.
-        let isFormatted = configuration.directoryPaths.allSatisfy { DirectoryFormat.exists($0, fileSystem) }
+        let isFormatted = configuration.allDirectoryPaths.allSatisfy {
+            DirectoryFormat.exists($0, fileSystem)
+        }
         guard isFormatted else {
             throw Failure(
                 "a log directory of this node is empty or not mounted; mount it, or take it out of log.dirs "
@@ -65,10 +67,13 @@ public final class SurvivingNode {
         _ logs: LogManager, _ configuration: BrokerConfiguration, _ onLoss: MetadataLossPolicy,
         _ logger: Logger
     ) throws -> (recovery: QuorumRecovery, directoryID: DirectoryID) {
-        guard let directoryID = logs.store.directory(holding: MetadataLog.partition)?.properties.directoryID
-        else { throw QuorumRecovery.Failure.noMetadata }
+        if logs.store.directory(holding: MetadataLog.partition) == nil {
+            throw QuorumRecovery.Failure.noMetadata
+        }
         let log = try MetadataLog(
             in: logs, settings: configuration.metadataLog, onLoss: onLoss, logger: logger)
+        guard let directoryID = logs.store.opened(log.log.directory)?.properties.directoryID
+        else { throw QuorumRecovery.Failure.noMetadata }
         return (try QuorumRecovery(log, configured: configuration.controller.voters), directoryID)
     }
 

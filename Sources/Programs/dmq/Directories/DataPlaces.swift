@@ -43,12 +43,21 @@ struct DataPlaces {
         volumes = Self.imagePlaces.filter { $0.mountPoints.contains { points.contains($0) } }.map(\.path)
     }
 
+    /// Whether `--default-data-dir` is the user's, and not that of the image's command.
+    private var isOwnChoice: Bool {
+        ![Self.imageDirectory, SettingValues().logDirectoryPaths[0]].contains(usual)
+    }
+
     /// The log directory of a node whose settings name none.
-    func choose() throws(SettingError) -> String {
-        if Self.hasData(preferred) { return preferred }
-        let found = placesWithData()
+    /// - Parameter metadata: `metadata.log.dir`, which is no second node beside another place with data.
+    func choose(metadata: String?) throws(SettingError) -> String {
+        var found = placesWithData()
+        let others = found.filter { $0.split(separator: "/") != metadata?.split(separator: "/") }
+        if !others.isEmpty { found = others }
+        if Self.hasData(preferred), others.isEmpty || Self.absolute(preferred) != metadata {
+            return preferred
+        }
         if found.isEmpty {
-            let isOwnChoice = ![Self.imageDirectory, SettingValues().logDirectoryPaths[0]].contains(usual)
             return !isInImage || isOwnChoice || volumes.contains(preferred)
                 ? preferred : volumes.first ?? unclutteredPlace()
         }
@@ -74,7 +83,7 @@ struct DataPlaces {
     }
 
     /// Refuses log directories that would hide data, and volumes that the node cannot write.
-    /// - Parameter variable: the variable that names `paths`, if one does.
+    /// - Parameter variable: the variable or the mounted file that names `paths`, if one does.
     func check(_ paths: [String], namedBy variable: SettingVariable?) throws(SettingError) {
         // A variable that was meant for Kafka must not make a node with data start empty.
         if let variable, variable.convention != .dmq, !paths.contains(where: Self.hasData),
@@ -110,27 +119,31 @@ struct DataPlaces {
     }
 
     /// Sentences about unused volumes, unused data, and data outside all volumes.
-    func warnings(_ paths: [String]) -> [String] {
-        guard let mounts else { return [] }
+    /// - Parameter isNamed: whether a setting names the log directories, and so decides between volumes.
+    func review(_ paths: [String], isNamed: Bool) -> (warnings: [String], unmetSafeguards: [String]) {
+        guard let mounts else { return ([], []) }
         let used = paths.joined(separator: ",")
         let unused = volumes.filter { place in
             let point = mounts.points(above: place).max { $0.count < $1.count } ?? place
             return !paths.contains { mounts.points(above: $0).contains(point) }
         }
-        var result = unused.map {
+        var unserved = unused.map {
             "the volume for \($0) is not used: the data is in \(used). To use it, stop the node, move its "
                 + "data there, and set log.dirs (KAFKA_LOG_DIRS) to \($0)"
         }
-        guard isInImage else { return result }
-        for path in paths where mounts.points(above: path).isEmpty {
-            result.append(
-                "\(path) is in no volume, so its records are lost with the container; mount a volume there")
-        }
+        guard isInImage else { return (unserved, []) }
         let own = paths.map { $0.split(separator: "/") }
         for path in placesWithData() where !own.contains(path.split(separator: "/")) {
-            result.append("\(path) has the data of a node too, which is kept but not served")
+            unserved.append(
+                "\(path) has the data of a node too, which is kept but not served; \(Self.choice)")
         }
-        return result
+        let outside = paths.filter { mounts.points(above: $0).isEmpty }.map {
+            "\($0) is in no volume, so its records are lost with the container; mount a volume there"
+        }
+        // A container without any volume is meant to be thrown away.
+        let losesData = !outside.isEmpty && (!unused.isEmpty || outside.count < paths.count)
+        if losesData { return ([], unserved + outside) }
+        return isNamed || isOwnChoice ? (unserved + outside, []) : (outside, unserved)
     }
 
     /// The log directories that another command or other variables would have used.

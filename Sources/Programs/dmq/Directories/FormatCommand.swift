@@ -18,7 +18,9 @@ enum FormatCommand {
                     "the same for all nodes; without it nodes that name the same voters agree by themselves"),
             CommandOption(
                 "directory-id", .text, placeholder: "ID", repeats: true,
-                summary: "of the first of log.dirs; given again: of the next one [random]"),
+                summary:
+                    "of the first of log.dirs; given again: of the next, then of metadata.log.dir [random]"
+            ),
             CommandOption(
                 "ignore-formatted", .flag,
                 summary: "succeed without adding the users if the node has run before"),
@@ -47,9 +49,9 @@ enum FormatCommand {
         var users = try command.texts(FirstUser.option.name).map { try FirstUser(parsing: $0) }
         let given = try ServerSettings(command)
         let configuration = try given.configuration(try given.values().values)
-        guard directoryIDs.count <= configuration.directoryPaths.count else {
+        guard directoryIDs.count <= configuration.allDirectoryPaths.count else {
             throw CommandLineError.badValue(
-                option: "--directory-id", value: "\(directoryIDs[configuration.directoryPaths.count])",
+                option: "--directory-id", value: "\(directoryIDs[configuration.allDirectoryPaths.count])",
                 reason: "log.dirs has no directory for it")
         }
         if !DirectoryFormat.hasMetadata(configuration, PosixFileSystem()) {
@@ -73,12 +75,12 @@ enum FormatCommand {
                 json.field("clusterID", written)
                 json.field("nodeID", configuration.nodeID)
                 json.array("directories") { json in
-                    for path in configuration.directoryPaths { json.value(path) }
+                    for path in configuration.allDirectoryPaths { json.value(path) }
                 }
             }
         } else {
             try output.line("cluster \(written), node \(configuration.nodeID)")
-            for path in configuration.directoryPaths { try output.line("  \(path)") }
+            for path in configuration.allDirectoryPaths { try output.line("  \(path)") }
         }
         try output.flush()
         return 0

@@ -10,6 +10,10 @@ struct EnvironmentSettings {
     private(set) var clusterID: (variable: String, value: String)?
     /// Variables that have no effect or are misleading, each as a sentence.
     private(set) var warnings: [String] = []
+    /// The same for variables about access, and for the files that they name.
+    private(set) var unmetSafeguards: [String] = []
+    /// All keys that the environment has for this node, also unknown ones.
+    private(set) var givenSettings: [GivenSetting] = []
     private(set) var errors: [SettingError] = []
     /// The SCRAM users of a new cluster.
     private(set) var firstUsers: [FirstUser] = []
@@ -27,7 +31,6 @@ struct EnvironmentSettings {
         clusterID = image.clusterID
         isBitnami = image.isBitnami
         warnings = image.warnings
-        if image.variables.isEmpty { return }
         var chosen: [SettingVariable] = []
         for variable in image.variables.sorted(by: { $0.convention > $1.convention }) {
             let keys = Self.keys(like: variable.key)
@@ -43,6 +46,15 @@ struct EnvironmentSettings {
                 chosen.append(variable)
             }
         }
+        // The variables of a shell may be meant for Kafka's tools, or for an application.
+        if ImageVariables.isInImage || chosen.contains(where: \.isSetting) {
+            unmetSafeguards = image.unmetSafeguards
+            givenSettings = chosen.map { GivenSetting($0.key, $0.value, name: $0.name) }
+            givenSettings += ImageVariables.systemProperties(environment)
+        } else {
+            warnings += image.unmetSafeguards
+        }
+        if chosen.isEmpty { return }
         let known = given + chosen.map(\.key)
         let defaults = image.defaults(beside: chosen).filter { variable in
             !Self.keys(like: variable.key).contains { known.contains($0) }
@@ -53,12 +65,18 @@ struct EnvironmentSettings {
     mutating func add(_ security: ImageSecurity, fileWarnings: [String]) {
         taken += security.variables
         warnings += security.warnings + fileWarnings
+        unmetSafeguards += security.unmetSafeguards
         firstUsers = security.firstUsers
     }
 
     /// `key` and its synonyms.
     static func keys(like key: String) -> [String] {
         [key] + synonyms.filter { $0.contains(key) }.joined()
+    }
+
+    /// Whether `key` would win over `other`, if it came later in the same file.
+    static func key(_ key: String, overrides other: String) -> Bool {
+        key == other || synonyms.contains { $0.drop { $0 != key }.contains(other) }
     }
 
     /// Applies the rules for a file to the variables, each as one line: they may be written for Kafka too.

@@ -1,4 +1,5 @@
 internal import AdminCommands
+import Base
 import Settings
 import SystemIO
 
@@ -30,18 +31,71 @@ enum ImageFiles {
         return Array(lines.map { untouched.remove($0) == nil ? $0 : [] }.joined(separator: [lineEnd]))
     }
 
-    /// Names the files that Kafka's images would use. They may have a node's access control or directories.
-    /// - Parameter config: the path of `--config`.
-    static func warnings(beside config: String?) -> [String] {
-        let unread = settingsPaths.filter { path in
-            guard path != config, ImageVariables.exists(path) else { return false }
-            guard let file = try? SmallFile.read(path) else { return true }
-            return effective(file, onlyEdits: true).contains { $0 > UInt8(ascii: " ") }
+    /// Whether a settings file is neither empty nor the untouched sample.
+    static func hasContent(_ file: [UInt8]) -> Bool {
+        effective(file, onlyEdits: true).contains { $0 > UInt8(ascii: " ") }
+    }
+
+    /// The settings files that the user has mounted or edited. A node applies the first.
+    static func mountedSettings() -> [String] {
+        settingsPaths.filter { path in
+            do throws(IOError) {
+                return hasContent(try WholeFile.read(path, maximumByteCount: SmallFile.maximumByteCount))
+            } catch {
+                // A file that cannot be read may have the node's access control.
+                return error.errno != .noSuchFile
+            }
         }
-        let scripts = (MountTable.current?.points ?? []).filter { point in
+    }
+
+    /// Apache's image appends its variables to a mounted file, whereas in Bitnami's the file wins.
+    static func yieldsToVariables(_ path: String) -> Bool { !path.hasPrefix("/bitnami/") }
+
+    private static var scriptMounts: [String] {
+        (MountTable.current?.points ?? []).filter { point in
             !settingsPaths.contains(point) && scriptFolders.contains { point.hasPrefix($0) }
         }
-        return unread.map { "\($0) is not read; use the command: server --config \($0)" }
-            + scripts.map { "\($0) runs only if the container's command calls it" }
+    }
+
+    static func notRead(_ path: String) -> String {
+        "\(path) is not read; use the command: server --config \(path)"
+    }
+
+    private static func notRun(_ path: String) -> String {
+        "\(path) runs only if the container's command calls it"
+    }
+
+    /// Names the files that Kafka's images would use.
+    /// - Parameter unread: the mounted settings that the node does not apply.
+    static func warnings(unread: [String]) -> [String] { unread.map(notRead) + scriptMounts.map(notRun) }
+
+    /// Names those of these files that set a key about access or the place of data, which the node lacks.
+    static func unmetSafeguards(unread: [String], _ review: SafeguardReview) -> [String] {
+        var found: [String] = []
+        for path in unread {
+            let file = effective((try? SmallFile.read(path)) ?? [], onlyEdits: true)
+            guard let key = GivenSetting.all(inFile: file).map(\.key).first(where: review.misses) else {
+                continue
+            }
+            found.append("\(key) has no effect: \(notRead(path))")
+        }
+        for point in scriptMounts {
+            let inside = try? PosixFileSystem().contents(ofDirectory: point).map { "\(point)/\($0.name)" }
+            for path in inside?.sorted() ?? [point] where !settingsPaths.contains(path) {
+                guard let key = assignedKeys(inScript: path).first(where: review.misses) else { continue }
+                found.append("\(key) has no effect: \(notRun(path))")
+            }
+        }
+        return found
+    }
+
+    /// The keys in words such as `log.dirs=/data` and `KAFKA_LOG_DIRS=/data`.
+    private static func assignedKeys(inScript path: String) -> [String] {
+        let text = String(decoding: (try? SmallFile.read(path)) ?? [], as: UTF8.self)
+        let lines = text.split(whereSeparator: \.isNewline).map { String($0.prefix { $0 != "#" }) }
+        return lines.flatMap(ImageVariables.words).filter { $0.contains("=") }.map { word in
+            let name = String(word.prefix { $0 != "=" })
+            return SettingVariable(name: name, value: "")?.key ?? name
+        }
     }
 }

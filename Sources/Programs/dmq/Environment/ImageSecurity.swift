@@ -10,6 +10,8 @@ struct ImageSecurity {
 
     private(set) var variables: [SettingVariable] = []
     private(set) var warnings: [String] = []
+    /// Logins and certificates that have no effect, each as a sentence.
+    private(set) var unmetSafeguards: [String] = []
     /// The SCRAM users of a new cluster.
     private(set) var firstUsers: [FirstUser] = []
     private let environment: [String: String]
@@ -37,9 +39,19 @@ struct ImageSecurity {
         }
         if !listeners.isEmpty {
             if let path = loginFilePath { addLoginFile(path, listeners) }
+            for name in ["EXTRA_ARGS", "JAVA_TOOL_OPTIONS"]
+            where loginFilePath == nil && environment[name]?.contains(Self.fileProperty) == true {
+                unmetSafeguards.append("the JAAS file in \(name) is not read; name it in KAFKA_OPTS")
+            }
             addBitnamiLogins(listeners, plan)
-        } else if self.environment["KAFKA_CLIENT_USERS"] != nil {
-            warnings.append("KAFKA_CLIENT_USERS is ignored: no listener uses SASL")
+        } else if self.environment["KAFKA_CLIENT_USERS"] != nil, plan.roles.contains(.broker) {
+            unmetSafeguards.append(
+                "KAFKA_CLIENT_USERS is ignored: no listener uses SASL; add one, or remove it")
+        }
+        if ["no", "false"].contains(environment["ALLOW_PLAINTEXT_LISTENER"]?.lowercased()),
+            plan.listeners.allSatisfy({ $0.securityProtocol == .plaintext })
+        {
+            unmetSafeguards.append("ALLOW_PLAINTEXT_LISTENER is off, but no listener uses TLS or SASL")
         }
         if plan.controllerSecurity.hasTLS || plan.listeners.contains(where: \.securityProtocol.hasTLS) {
             addBitnamiCertificates()
@@ -74,9 +86,7 @@ struct ImageSecurity {
     // MARK: The JAAS file
 
     private var loginFilePath: String? {
-        let words = environment["KAFKA_OPTS", default: ""].split {
-            $0.isWhitespace || $0 == "\"" || $0 == "'"
-        }
+        let words = ImageVariables.words(environment["KAFKA_OPTS", default: ""])
         let named = words.last { $0.hasPrefix(Self.fileProperty) }?.dropFirst(Self.fileProperty.count)
         // A second equals sign tells Java to read no other file.
         return named.map { String($0.drop { $0 == "=" }) } ?? Self.bitnamiFile("kafka_jaas.conf")
@@ -87,10 +97,15 @@ struct ImageSecurity {
         do {
             sections = try JAASConfiguration.sections(inFile: Self.text(path))
         } catch {
-            return warnings.append("the JAAS file \(path) is not read: \(error)")
+            return unmetSafeguards.append("the JAAS file \(path) is not read: \(error)")
         }
         for listener in listeners {
             let modules = sections["\(listener.lowercased()).KafkaServer"] ?? sections["KafkaServer"] ?? []
+            for name in modules.map(\.module) where !SaslMechanism.allCases.map(Self.module).contains(name) {
+                unmetSafeguards.append(
+                    "\(name) in \(path) has no effect on listener \(listener): dmq runs no Java; remove it"
+                )
+            }
             for mechanism in SaslMechanism.allCases {
                 // In Kafka the first module that has an option wins, and here the last option.
                 let options = modules.reversed().filter { $0.module == Self.module(mechanism) }.flatMap(
@@ -121,7 +136,8 @@ struct ImageSecurity {
         let passwords = environment[passwordsName].map(list) ?? []
         if users.count == passwords.count { return zip(users, passwords).map { ($0, $1) } }
         if environment[usersName] != nil || !passwords.isEmpty {
-            warnings.append("\(usersName) is ignored: \(passwordsName) must have one password for each user")
+            unmetSafeguards.append(
+                "\(usersName) is ignored: \(passwordsName) must have one password for each user")
         }
         return []
     }
@@ -197,7 +213,7 @@ struct ImageSecurity {
                 BrokerSettings.keystoreKey.name, try Self.text(path.dropLast(ending.count) + "key"),
                 from: path)
         } catch {
-            warnings.append("the certificate \(path) is not used: \(error)")
+            unmetSafeguards.append("the certificate \(path) is not used: \(error)")
         }
     }
 }

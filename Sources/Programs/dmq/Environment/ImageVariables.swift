@@ -11,6 +11,8 @@ struct ImageVariables {
     private(set) var clusterID: (variable: String, value: String)?
     /// Variables that have no effect, each as a sentence with the remedy.
     private(set) var warnings: [String] = []
+    /// The same for variables about access.
+    private(set) var unmetSafeguards: [String] = []
     /// Whether the variables are written for Bitnami's image.
     let isBitnami: Bool
 
@@ -60,7 +62,7 @@ struct ImageVariables {
     private mutating func read(_ name: String, _ value: String) {
         if Self.isInImage, ImageSecurity.reads(name) { return }
         if name == "KAFKA_OPTS", value.contains(ImageSecurity.fileProperty) {
-            warnings.append("the JAAS file in KAFKA_OPTS is not read; \(Self.loginRemedy)")
+            unmetSafeguards.append("the JAAS file in KAFKA_OPTS is not read; \(Self.loginRemedy)")
         }
         guard let variable = SettingVariable(name: name, value: value) else { return }
         // Compose passes variables without a value as empty ones. Only this setting is commonly emptied.
@@ -74,7 +76,7 @@ struct ImageVariables {
                 append(name, key, String(decoding: bytes, as: UTF8.self))
             } catch {
                 // The error would quote the value, which may be the password itself by mistake.
-                warnings.append("\(name) is ignored: it names no readable file in \(Self.secretsPath)")
+                unmetSafeguards.append("\(name) is ignored: it names no readable file in \(Self.secretsPath)")
             }
         } else if variable.key == BrokerSettings.authorizer.name, value == Self.zooKeeperAuthorizer {
             append(name, variable.key, AuthorizerChoice.standard.rawValue)
@@ -84,10 +86,42 @@ struct ImageVariables {
             let listener = name.dropFirst("KAFKA_TLS_".count).dropLast("_CLIENT_AUTH".count).lowercased()
             append(name, "listener.name.\(listener).\(BrokerSettings.clientCertificates.name)", value)
         } else if ["KAFKA_CLIENT_USERS", "KAFKA_INTER_BROKER_USER", "KAFKA_CONTROLLER_USER"].contains(name) {
-            warnings.append("\(name) is ignored: \(Self.loginRemedy)")
+            unmetSafeguards.append("\(name) is ignored: \(Self.loginRemedy)")
+        } else if name.hasSuffix("_FILE"), Self.isSafeguard(String(name.dropLast("_FILE".count))) {
+            unmetSafeguards.append("\(name) is ignored: give the value itself, in the variable without _FILE")
         } else {
             variables.append(variable)
         }
+    }
+
+    /// Whether a variable, whose value Bitnami's image also takes from a file, is about access or data.
+    private static func isSafeguard(_ name: String) -> Bool {
+        ImageSecurity.reads(name) || name == "KAFKA_TLS_CLIENT_AUTH"
+            || SettingVariable(name: name, value: "").map { SafeguardReview(SettingValues()).misses($0.key) }
+                ?? false
+    }
+
+    /// The properties that Kafka's JVM would get, and the variables that Strimzi's library reads like them.
+    static func systemProperties(_ environment: [String: String]) -> [GivenSetting] {
+        var result: [GivenSetting] = []
+        for (name, value) in environment.sorted(by: { $0.key < $1.key }) {
+            if name.hasPrefix("OAUTH_"), isInImage {
+                result.append(GivenSetting(name.lowercased().replacing("_", with: "."), value, name: name))
+            }
+            guard ["KAFKA_OPTS", "EXTRA_ARGS", "JAVA_TOOL_OPTIONS"].contains(name) else { continue }
+            for word in words(value) where word.hasPrefix("-D") {
+                let pair = word.dropFirst(2).split(separator: "=", maxSplits: 1).map(String.init)
+                if pair.count == 2 {
+                    result.append(GivenSetting(pair[0], pair[1], name: "\(pair[0]) in \(name)"))
+                }
+            }
+        }
+        return result
+    }
+
+    /// Splits a line for a shell, and drops its quotes.
+    static func words(_ line: String) -> [Substring] {
+        line.split { $0.isWhitespace || $0 == "\"" || $0 == "'" }
     }
 
     private mutating func append(_ name: String, _ key: String, _ value: String) {

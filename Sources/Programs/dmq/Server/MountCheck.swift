@@ -8,7 +8,7 @@ import SystemIO
 enum MountCheck {
     /// - Throws: if a log directory is empty, and `/etc/fstab` has a file system for it that is not mounted.
     static func run(_ configuration: BrokerConfiguration) throws {
-        let empty = configuration.directoryPaths.filter { !DirectoryFormat.exists($0, PosixFileSystem()) }
+        let empty = configuration.allDirectoryPaths.filter { !DirectoryFormat.exists($0, PosixFileSystem()) }
         guard !empty.isEmpty, let table = MountTable(path: "/etc/fstab"), let mounted = MountTable.current
         else {
             return

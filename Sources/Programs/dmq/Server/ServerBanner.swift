@@ -7,6 +7,7 @@ enum ServerBanner {
         var lines = ["dmq node \(node.configuration.nodeID), cluster \(node.clusterID)"]
         for listener in node.listeners { lines.append("  \(listener.name) on \(listener.address)") }
         for path in node.configuration.directoryPaths { lines.append("  data in \(path)") }
+        if let path = node.configuration.metadataOnlyPath { lines.append("  metadata log in \(path)") }
         if let url = consoleURL(node) { lines.append("  console at \(url)") }
         #if DEBUG
         lines.append("  debug build: not for measuring, a release build is many times faster")

@@ -63,6 +63,9 @@ enum ServerCommand {
             component: "dmq", minimumLevel: settings[BrokerSettings.logLevel].level,
             sink: StandardErrorLog(format: settings[BrokerSettings.logFormat] == .json ? .json : .text))
         CrashReport.install(logger)
+        if let path = given.mountedPath {
+            logger.log(.info, "settings from a mounted file", [LogField("path", path)])
+        }
         given.environment.log(to: logger)
         for warning in warnings { logger.log(.warn, event(of: warning), [LogField("reason", warning)]) }
         for note in given.notes { logger.log(.warn, "topology", [LogField("reason", note)]) }
@@ -74,8 +77,11 @@ enum ServerCommand {
         do {
             var configuration = try given.configuration(settings)
             try MountCheck.run(configuration)
-            for warning in given.places.warnings(configuration.directoryPaths) {
+            for warning in given.directoryWarnings(configuration) {
                 logger.log(.warn, "log directory", [LogField("reason", warning)])
+            }
+            for text in configuration.unmetSafeguards {
+                logger.log(.error, "setting about access or data ignored", [LogField("reason", text)])
             }
             let servers = ClusterIdentity.servers(configuration)
             if configuration.newClusterID == nil, !servers.isEmpty,
@@ -89,7 +95,8 @@ enum ServerCommand {
             if !users.isEmpty, !DirectoryFormat.exists(configuration, PosixFileSystem()) {
                 _ = try FormatCommand.write(configuration, users, command)
             }
-            return serve(configuration, settings, configFile: command.textIfGiven("config"), logger)
+            return serve(
+                configuration, given, configFile: given.mountedPath ?? command.textIfGiven("config"), logger)
         } catch let error as SettingErrors {
             Terminal.complain(about: error)
             return CommandLineError.exitStatus
@@ -109,9 +116,10 @@ enum ServerCommand {
     }
 
     private static func serve(
-        _ configuration: BrokerConfiguration, _ settings: SettingValues, configFile: String?,
+        _ configuration: BrokerConfiguration, _ given: ServerSettings, configFile: String?,
         _ logger: Logger
     ) -> Int32 {
+        let settings = configuration.settings
         let stopSignals: StopSignalReader
         do {
             stopSignals = try StopSignals.catchAll()
@@ -131,7 +139,7 @@ enum ServerCommand {
         let hasGivenUp = Locked(false)
         let faults = settings[BrokerSettings.diskFaultFile].map { DisturbedDisk(path: $0) }
         let node: BrokerNode
-        do throws(BrokerStartError) {
+        do {
             node = try BrokerNode(
                 configuration, fileSystem: PosixFileSystem(disturbed: faults), timeSource: clock,
                 logger: logger, http: http
@@ -139,6 +147,7 @@ enum ServerCommand {
                 hasGivenUp.withLock { $0 = true }
                 StopSignals.raise()
             }
+            try given.markDirectories()
             try node.start()
         } catch {
             Terminal.complain(about: error)

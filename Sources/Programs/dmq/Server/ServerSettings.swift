@@ -1,19 +1,32 @@
 internal import AdminCommands
+import Base
 import Broker
 internal import CommandLineKit
+import Security
 import Settings
 import SystemIO
 
 /// The settings of `dmq server`, from its options, the files that they name, and the environment.
 struct ServerSettings {
-    /// The content of `--config`.
+    /// The content of `--config`, or of the file at `mountedPath`.
     let file: [UInt8]?
+    /// The file at a path of Kafka's images that applies without being named.
+    let mountedPath: String?
+    /// The other files at such paths.
+    private var unreadPaths: [String] = []
+    /// The one of them that would apply, if the node's data were not from an earlier release.
+    private var withheldPath: String?
+    private var appliesMountedSettings = false
+    /// Whether the node runs in the image, and looks at its variables and files.
+    private let readsImage: Bool
+    /// Whether a file, an option or a variable names the log directories.
+    private var namesDirectories = true
     /// All other options, as settings. The last of several for one key counts.
     let commandLine: [(key: String, value: String)]
     /// Remarks about the topology, for the log.
     private(set) var notes: [String] = []
     private(set) var environment: EnvironmentSettings
-    let places: DataPlaces
+    private let places: DataPlaces
     /// The log directory, if no file, option or variable names one.
     private var fallbackDirectory: String?
     private var directoryError: SettingError?
@@ -48,6 +61,27 @@ struct ServerSettings {
     ]
 
     init(_ command: ParsedCommand, readsEnvironment: Bool = true) throws {
+        // A pipe can be read only once.
+        let named = try command.textIfGiven("config").map(Self.read)
+        try self.init(command, file: named, mountedPath: nil, readsEnvironment: readsEnvironment)
+        guard readsImage else { return }
+        // An earlier release has its data where the settings point without a mounted file.
+        let applies = history.appliesMountedSettings
+        // The image's start scripts name a file that is empty, or the sample.
+        if !ImageFiles.hasContent(named ?? []), let path = unreadPaths.first {
+            if applies {
+                self = try Self(command, file: try Self.read(path), mountedPath: path, readsEnvironment: true)
+            } else {
+                withheldPath = unreadPaths.removeFirst()
+            }
+        }
+        appliesMountedSettings = applies
+    }
+
+    private init(_ command: ParsedCommand, file: [UInt8]?, mountedPath: String?, readsEnvironment: Bool)
+        throws
+    {
+        self.mountedPath = mountedPath
         var pairs: [(key: String, value: String)] = []
         for text in command.texts("set") {
             guard let equals = text.firstIndex(of: "=") else {
@@ -75,28 +109,34 @@ struct ServerSettings {
         commandLine = pairs
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
         let variables = isIgnored ? [:] : ProcessEnvironment.all
-        let path = command.textIfGiven("config")
-        var file = try path.map(Self.read)
-        if ImageVariables.isInImage {
-            let hasVariables = ImageVariables(variables).variables.contains(where: \.isSetting)
-            file = file.map { ImageFiles.effective($0, onlyEdits: hasVariables) }
-        }
+        readsImage = !isIgnored && ImageVariables.isInImage
+        let variableKeys =
+            ImageVariables.isInImage
+            ? ImageVariables(variables).variables.filter(\.isSetting).map(\.key) : nil
+        var file = file
+        if let variableKeys { file = file.map { ImageFiles.effective($0, onlyEdits: !variableKeys.isEmpty) } }
         self.file = file
-        let given =
-            pairs.map(\.key)
-            + (file == nil ? [] : Array(SettingsReview(file: file).values.texts(in: .file).keys))
+        var fileKeys = file == nil ? [] : Array(SettingsReview(file: file).values.texts(in: .file).keys)
+        if let mountedPath, let variableKeys, ImageFiles.yieldsToVariables(mountedPath) {
+            fileKeys.removeAll { key in variableKeys.contains { EnvironmentSettings.key($0, overrides: key) }
+            }
+        }
+        let given = pairs.map(\.key) + fileKeys
         environment = EnvironmentSettings(variables, givenKeys: given)
         places = DataPlaces(
             defaultDirectory: command.textIfGiven("default-data-dir"), isBitnami: environment.isBitnami)
-        if !isIgnored, ImageVariables.isInImage {
+        if readsImage {
+            let path = mountedPath ?? command.textIfGiven("config").map(DataPlaces.absolute)
+            unreadPaths = ImageFiles.mountedSettings().filter { $0 != path }
             environment.add(
                 ImageSecurity(variables, review().values),
-                fileWarnings: ImageFiles.warnings(beside: path.map(DataPlaces.absolute)))
+                fileWarnings: ImageFiles.warnings(unread: unreadPaths))
         }
         let keys = given + environment.taken.map(\.key)
         guard readsEnvironment, !keys.contains(where: { Self.directoryKeys.contains($0) }) else { return }
+        namesDirectories = false
         do throws(SettingError) {
-            let path = try places.choose()
+            let path = try places.choose(metadata: Self.metadataPath(review().values))
             if [path] != SettingValues().logDirectoryPaths { fallbackDirectory = path }
         } catch {
             directoryError = error
@@ -113,23 +153,114 @@ struct ServerSettings {
     /// - Throws: all errors of the settings, not only the first.
     func values() throws(SettingErrors) -> (values: SettingValues, warnings: [SettingWarning]) {
         let review = review()
-        let errors = errors + review.errors
+        let errors = errors + review.errors.map(namingMountedFile)
         guard errors.isEmpty else { throw SettingErrors(errors: errors) }
         return (review.values, review.warnings)
     }
 
-    func configuration(_ settings: SettingValues) throws(SettingErrors) -> BrokerConfiguration {
-        let paths = settings.logDirectoryPaths.map(DataPlaces.absolute)
-        var configuration = try BrokerConfiguration(
-            settings, directoryPaths: paths, coreCount: Machine.coreCount)
+    /// The user has not named a mounted file, so a line number alone would not lead to it.
+    private func namingMountedFile(_ error: SettingError) -> SettingError {
+        switch error {
+        case .inFile, .malformedFile: mountedPath.map { .conflict("\($0): \(error)") } ?? error
+        default: error
+        }
+    }
+
+    private static func metadataPath(_ settings: SettingValues) -> String? {
+        settings[BrokerSettings.metadataLogDirectory].flatMap { $0.isEmpty ? nil : DataPlaces.absolute($0) }
+    }
+
+    var history: NodeHistory {
+        let settings = review().values
+        let metadata = [Self.metadataPath(settings)].compactMap { $0 }
+        return NodeHistory(paths: settings.logDirectoryPaths.map(DataPlaces.absolute) + metadata)
+    }
+
+    /// The configuration of the node, with all its unmet safeguards. Changes no file.
+    func plan(_ settings: SettingValues) throws(SettingErrors) -> BrokerConfiguration {
+        var configuration: BrokerConfiguration
+        do throws(SettingErrors) {
+            let paths = settings.logDirectoryPaths.map(DataPlaces.absolute)
+            configuration = try BrokerConfiguration(
+                settings, directoryPaths: paths, coreCount: Machine.coreCount)
+        } catch {
+            // A JAAS file or a certificate that is not read is the likely cause.
+            throw SettingErrors(errors: environment.unmetSafeguards.map { .conflict($0) } + error.errors)
+        }
         configuration.newClusterID = environment.clusterID?.value
         do throws(SettingError) {
-            try places.check(paths, namedBy: environment.taken.first { Self.directoryKeys.contains($0.key) })
+            if let path = Self.metadataPath(settings) {
+                try configuration.placeMetadata(in: path, PosixFileSystem())
+            }
         } catch {
             throw SettingErrors(errors: [error])
         }
-        places.removeEmptyMountPoints(in: paths)
+        let safeguards = SafeguardReview(settings)
+        var unmet = environment.unmetSafeguards + safeguards.unmet(givenSettings(configuration))
+        if let withheldPath { unmet.append(ImageFiles.notRead(withheldPath)) }
+        if readsImage { unmet += ImageFiles.unmetSafeguards(unread: unreadPaths, safeguards) }
+        unmet += places.review(configuration.allDirectoryPaths, isNamed: namesDirectories).unmetSafeguards
+        configuration.unmetSafeguards += unmet
         return configuration
+    }
+
+    /// The keys of the file, the options, the environment and the listeners' login modules.
+    private func givenSettings(_ configuration: BrokerConfiguration) -> [GivenSetting] {
+        var all = commandLine.map { GivenSetting($0.key, $0.value) } + environment.givenSettings
+        let overridden = all.map(\.key)
+        all += GivenSetting.all(inFile: file ?? []).filter { !overridden.contains($0.key) }
+        for listener in configuration.listeners.map(\.name) {
+            for mechanism in SaslMechanism.allCases {
+                let text = configuration.settings.loginConfiguration(
+                    listener: listener, mechanism: mechanism.name)
+                let options = text.flatMap { try? JAASConfiguration(parsing: $0) }?.options ?? [:]
+                all += options.filter { $0.key.hasPrefix("oauth.") }.sorted { $0.key < $1.key }.map {
+                    GivenSetting(
+                        $0.key, $0.value, name: "\($0.key) of listener \(listener)", listener: listener)
+                }
+            }
+        }
+        return all
+    }
+
+    func directoryWarnings(_ configuration: BrokerConfiguration) -> [String] {
+        places.review(configuration.allDirectoryPaths, isNamed: namesDirectories).warnings
+    }
+
+    /// The configuration for a command that is about to open the directories.
+    /// - Throws: also the unmet safeguards of a new node.
+    func configuration(_ settings: SettingValues) throws -> BrokerConfiguration {
+        let configuration = try plan(settings)
+        do throws(SettingError) {
+            try places.check(configuration.directoryPaths, namedBy: directorySource(settings))
+        } catch {
+            throw SettingErrors(errors: [error])
+        }
+        if !configuration.unmetSafeguards.isEmpty, !history.hasRun {
+            throw SettingErrors(errors: configuration.unmetSafeguards.map { .conflict($0) })
+        }
+        places.removeEmptyMountPoints(in: configuration.allDirectoryPaths)
+        try markDirectories()
+        return configuration
+    }
+
+    /// Keeps later starts from taking the data for that of an earlier release. Call it before Kafka's
+    /// directories are opened, and again when new ones are formatted.
+    func markDirectories() throws {
+        if appliesMountedSettings { try history.noteMountedSettings() }
+    }
+
+    /// The variable or the mounted file that names the log directories.
+    private func directorySource(_ settings: SettingValues) -> SettingVariable? {
+        if let variable = environment.taken.first(where: { Self.directoryKeys.contains($0.key) }) {
+            return variable
+        }
+        guard let mountedPath, namesDirectories,
+            !commandLine.contains(where: { Self.directoryKeys.contains($0.key) })
+        else { return nil }
+        return SettingVariable(
+            name: mountedPath, convention: .apache, key: BrokerSettings.logDirectories.name,
+            value: settings.logDirectoryPaths.joined(separator: ","))
     }
 
     /// The first listener is called PLAINTEXT, the others PLAINTEXT2 and so on.

@@ -9,22 +9,29 @@ enum SettingsCheck {
     static func run(_ settings: ServerSettings) throws -> Int32 {
         let review = settings.review()
         var errors = settings.errors + review.errors
+        var mistakes = review.warnings.filter(\.isMistake).map(\.description)
+        var places: [String] = []
         if errors.isEmpty {
             do throws(SettingErrors) {
-                _ = try NodeSecurity(review.values, try ListenerPlan(review.values))
+                let configuration = try settings.plan(review.values)
+                places = settings.directoryWarnings(configuration)
+                if settings.history.hasRun {
+                    mistakes += configuration.unmetSafeguards
+                } else {
+                    errors = configuration.unmetSafeguards.map { .conflict($0) }
+                }
             } catch {
                 errors = error.errors
             }
         }
-        let mistakes = review.warnings.filter(\.isMistake)
         let ignored = review.warnings.filter { !$0.isMistake }
         let output = Output()
+        if let path = settings.mountedPath { try output.line("mounted file: \(path)") }
         for error in errors { try output.line("error: \(error)") }
         for warning in mistakes { try output.line("mistake: \(warning)") }
         for variable in settings.environment.taken {
             try output.line("environment: \(variable.key)=\(variable.shownValue) from \(variable.name)")
         }
-        let places = settings.places.warnings(review.values.logDirectoryPaths.map(DataPlaces.absolute))
         for note in settings.notes + settings.environment.warnings + places {
             try output.line("note: \(note)")
         }

@@ -72,5 +72,5 @@ if [ -d /etc/dmq/users ] && [ "$ordinal" -lt "$VOTERS" ] && [ ! -d /var/lib/dmq/
     for user in node admin metrics; do
         users+=(--add-scram "SCRAM-SHA-256=[name=$user,passwordfile=/etc/dmq/users/$user-password]")
     done
-    dmq cluster format --config $settings "${users[@]}"
+    dmq cluster format --ignore-formatted --config $settings "${users[@]}"
 fi

@@ -58,7 +58,8 @@ extension BrokerConfiguration {
     }
 
     var logStore: LogStoreConfiguration {
-        var result = LogStoreConfiguration(directoryPaths: directoryPaths)
+        var result = LogStoreConfiguration(directoryPaths: allDirectoryPaths)
+        result.metadataOnlyPath = metadataOnlyPath
         result.nodeID = nodeID
         result.newClusterID = newClusterID ?? clusterID(of: voters)
         result.reserveByteCount = settings[BrokerSettings.diskReserveBytes]

@@ -8,8 +8,10 @@ public struct BrokerConfiguration: Sendable {
     public let laneCount: Int
     /// Absolute paths.
     public let directoryPaths: [String]
-    /// `metadata.log.dir`; nil: the first of `log.dirs`.
-    public let metadataDirectoryPath: String?
+    /// The directory for the metadata log, which `placeMetadata` sets; nil: the first of `log.dirs`.
+    public internal(set) var metadataDirectoryPath: String?
+    /// What the node was given about access or the place of data, and does not apply. Health reports it.
+    public var unmetSafeguards: [String] = []
     /// Where the node listens; some may be the controller's.
     public let listeners: [Settings.Listener]
     /// `advertised.listeners`.
@@ -55,7 +57,6 @@ public struct BrokerConfiguration: Sendable {
         collector = try OTLPEndpoint(settings)
         self.settings = settings
         self.directoryPaths = directoryPaths
-        metadataDirectoryPath = settings[BrokerSettings.metadataLogDirectory]
         let asked = settings[BrokerSettings.lanes]
         laneCount = asked > 0 ? asked : max(coreCount, 1)
         nodeID = Int32(clamping: settings[BrokerSettings.nodeID])

@@ -24,8 +24,10 @@ public enum DirectoryFormat {
     ) throws(LogStoreError) -> String {
         var stores = configuration.logStore
         stores.clusterID = clusterID
-        for (path, id) in zip(configuration.directoryPaths, directoryIDs) { stores.directoryIDs[path] = id }
-        let newPaths = configuration.directoryPaths.filter { !exists($0, fileSystem) }
+        for (path, id) in zip(configuration.allDirectoryPaths, directoryIDs) {
+            stores.directoryIDs[path] = id
+        }
+        let newPaths = configuration.allDirectoryPaths.filter { !exists($0, fileSystem) }
         let store = try LogStore(
             stores, fileSystem: fileSystem, timeSource: timeSource, logger: logger, newID: newID)
         if !users.isEmpty || configuration.initialFeatures != nil && !hasMetadata(configuration, fileSystem) {
@@ -64,7 +66,7 @@ public enum DirectoryFormat {
     public static func hasMetadata(
         _ configuration: BrokerConfiguration, _ fileSystem: any FileSystem
     ) -> Bool {
-        hasMetadata(metadataPath(configuration), fileSystem)
+        configuration.allDirectoryPaths.contains { hasMetadata($0, fileSystem) }
     }
 
     /// Whether the directory at `path` has a metadata log.
@@ -75,7 +77,7 @@ public enum DirectoryFormat {
 
     /// Whether one of a node's directories says already whose it is.
     public static func exists(_ configuration: BrokerConfiguration, _ fileSystem: any FileSystem) -> Bool {
-        configuration.directoryPaths.contains { exists($0, fileSystem) }
+        configuration.allDirectoryPaths.contains { exists($0, fileSystem) }
     }
 
     /// Whether the directory at `path` says whose it is.

@@ -176,7 +176,7 @@ final class BrokerMembership {
         guard isStarting || state == .serving || state == .leaving, !awaitsHeartbeatAnswer else { return }
         awaitsHeartbeatAnswer = true
         // Without a log directory it has nothing to serve, and may not have been able to store its epoch.
-        let wantsFence = isStarting || core.logs.store.onlineDirectories.isEmpty
+        let wantsFence = isStarting || core.directoryIDs { $0.failure == nil }.isEmpty
         var heartbeat = BrokerHeartbeat(
             brokerID: core.nodeID, brokerEpoch: epoch, metadataOffset: client.committedOffset,
             wantsFence: wantsFence, wantsShutDown: state == .leaving)

@@ -6,11 +6,12 @@ internal import RecordFormat
 extension LaneCore {
     /// The IDs of the log directories for which `isIncluded` holds.
     func directoryIDs(_ isIncluded: (LogDirectory) -> Bool) -> [DirectoryID] {
-        logs.store.directories.filter { isIncluded($0.directory) }.compactMap(\.properties.directoryID)
+        logs.store.partitionDirectories.filter { isIncluded($0.directory) }.compactMap(
+            \.properties.directoryID)
     }
 
     private var areAllDirectoriesOnline: Bool {
-        logs.store.onlineDirectories.count == configuration.directoryPaths.count
+        logs.store.onlineDirectories.count == configuration.allDirectoryPaths.count
     }
 
     /// Whether the log of a replica lies in a directory that is offline. It may return, so the replica must

@@ -106,6 +106,8 @@ enum ScrubHandler {
                 .init(timeMilliseconds: $0.timeMilliseconds, path: $0.path, reason: $0.reason)
             })
         node.damage += broker.hooks.bucket?.damage ?? []
+        let unmet = core.configuration.unmetSafeguards.joined(separator: "\n")
+        if !unmet.isEmpty { node.unknownTaggedFields.append(UnmetSafeguardsField.make(text: unmet)) }
         return node
     }
 
