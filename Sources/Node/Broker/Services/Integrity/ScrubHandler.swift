@@ -107,6 +107,8 @@ enum ScrubHandler {
             })
         node.damage += broker.hooks.bucket?.damage ?? []
         SetAsideHandler.describe(in: &node, core)
+        let unmet = core.configuration.unmetSafeguards.joined(separator: "\n")
+        if !unmet.isEmpty { node.unknownTaggedFields.append(UnmetSafeguardsField.make(text: unmet)) }
         return node
     }
 
