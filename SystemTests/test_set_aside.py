@@ -133,7 +133,7 @@ def test_a_give_up_keeps_the_old_segment_and_raises_no_alarm(system):
     cluster.dmq("cluster", "scrub", status=1)
     cluster.dmq("cluster", "scrub", "--give-up", "events:0", "--execute")
     (folder,) = counted_folders(cluster, 1)
-    assert [file.read_bytes() for file in cluster.data(1).glob("*-stray/*.log")] == [damaged]
+    assert [file.read_bytes() for file in cluster.data(1).glob("*-stray/*.aside")] == [damaged]
     assert "set-aside records" in cluster.dmq("cluster", "health")
     restore = ("set-aside", "restore", "events", "--to", "events")
     assert "without a known loss" in cluster.dmq(*restore, status=1)

@@ -119,7 +119,7 @@ final class ReplicaFixture {
 
     /// The numbers in the segments of stray folders.
     var kept: Set<Int> {
-        let segments = files("/").filter { $0.key.contains("-stray/") && $0.key.hasSuffix(".log") }
+        let segments = files("/").filter { $0.key.contains("-stray/") && $0.key.hasSuffix(".log.aside") }
         return Set(segments.values.flatMap(Self.numbers))
     }
 }

@@ -98,10 +98,34 @@ struct SetAsideTests {
         let node = try ReplicaFixture(count: 25)
         node.disk.flipBits(of: node.segment(0), at: 7 * size + 200, mask: [1])
         node.disk.setCapacity(0)
-        try node.start()
+        for _ in 0..<3 { try node.start() }
         node.disk.setCapacity(nil)
         try node.start()
         #expect(try node.served == Array(0..<7) && node.kept == Set(7..<25))
+        #expect(folders(in: node.directory).count == 1)
+    }
+
+    @Test("an end that is larger than the free space is set aside")
+    func largeEnd() throws {
+        let node = try ReplicaFixture(count: 0)
+        node.settings.segmentByteCount = 16 << 20
+        try node.start()
+        #expect(try fill(node, limit: 100) == 100)
+        node.disk.setCapacity(node.disk.usedByteCount + (2 << 20))
+        try node.log.truncate(to: Offset(1), because: .shorterLeader)
+        #expect(folders(in: node.directory).map { $0.summary?.recordCount } == [99])
+    }
+
+    @Test("a damaged last batch is kept although its value ends in zeros", arguments: [4, 2000])
+    func ownZeros(count: Int) throws {
+        let node = try ReplicaFixture(count: 1)
+        let batch = TestBatches.batch(value: [UInt8](repeating: 0, count: count))
+        _ = try node.log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(0), durably: true)
+        try node.log.syncNow()
+        node.disk.flipBits(of: node.segment(0), at: size + 30, mask: [1])
+        try node.start()
+        let folder = try #require(folders(in: node.directory).first)
+        #expect(folder.byteCount >= batch.byteCount && folder.isLoss == (count == 4))
     }
 
     @Test(

@@ -63,6 +63,12 @@ public struct SetAsideRestore {
             }
         }
         try await producer.close()
+        let readCount = counts.written + counts.present + counts.aborted + counts.undecided
+        if let listed = folders.map(\.entry.recordCount).max(), readCount < listed {
+            throw CommandFailure(
+                "only \(readCount) of the \(listed) listed records of \(folders[0].partition) were read; "
+                    + "\(target == nil ? 0 : counts.written) were written")
+        }
         return counts
     }
 

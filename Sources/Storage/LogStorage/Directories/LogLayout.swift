@@ -34,7 +34,7 @@ public enum LogFileKind: String, Sendable, CaseIterable {
     case producerSnapshot = "snapshot"
 }
 
-/// An extra suffix on a segment's file name while the file is being deleted or compacted.
+/// An extra suffix on a segment's file name while the file is being deleted or compacted, or is set aside.
 public enum LogFileSuffix: String, Sendable, CaseIterable {
     /// The segment was deleted, and the file waits to be removed.
     case deleted
@@ -42,6 +42,8 @@ public enum LogFileSuffix: String, Sendable, CaseIterable {
     case cleaned
     /// Compaction has finished the file and is replacing the source segments with it.
     case swap
+    /// The segment is in a set-aside folder. Kafka would recover a `.log` file there, and cut it at damage.
+    case aside
 }
 
 /// The parsed name of a segment's file.
@@ -102,7 +104,8 @@ public enum LogLayout {
 
     /// Whether a file is a segment or a journal, which only `RecordRemoval` may remove.
     static func holdsRecords(_ name: String) -> Bool {
-        isJournal(name) || parse(fileName: name).map { $0.kind == .log && $0.suffix == nil } ?? false
+        isJournal(name)
+            || parse(fileName: name).map { $0.kind == .log && ($0.suffix ?? .aside) == .aside } ?? false
     }
 
     // Files in a partition directory.

@@ -19,6 +19,8 @@ public struct LogOpening: Sendable {
     var journaledEndOffset = Offset.zero
     /// The offset below which the only copy of a log has acknowledged records as durable.
     var committedEndOffset = Offset.zero
+    /// Whether the offsets are a backup's, so that any later segments are those of a newer, closed log.
+    var isRestored = false
     /// What the log should have; nil if it is adopted as it is.
     var inventory: LogInventory?
     /// Whether the checkpointed offsets of an adopted log are complete and up to date.

@@ -22,8 +22,9 @@ extension LogRecovery {
                 LogField("logEndOffset", log.logEndOffset),
                 LogField("reason", defect),
             ])
+        let isLoss = lacksCommittedRecords || opening.isRestored && !laterBases.isEmpty
         let reason: RemovalReason =
-            tail.isDamaged ? .damagedTail : lacksCommittedRecords ? .missingEnd : .tornWrite
+            tail.isDamaged ? .damagedTail : isLoss ? .missingEnd : .tornWrite
         let removal = RecordRemoval(reason, from: place)
         try removal.recordLoss()
         hasRecordedLoss = reason.isLoss
@@ -52,6 +53,11 @@ extension LogRecovery {
     /// Finds out whether the only copy of a log has to go on without its last records.
     mutating func noteMissingEnd() throws(IOError) {
         guard opening.configuration.isOnlyCopy else { return }
+        if audit.inventory == nil, let start = opening.logStartOffset, start < log.logStartOffset {
+            logger.log(
+                .warn, "adopted log starts after its checkpoint: its first segments are gone",
+                [LogField("path", place.path), LogField("from", start), LogField("to", log.logStartOffset)])
+        }
         log.olderEndOffset = try OlderLogState.endOffset(
             of: log.segments, audit, wasShutDownCleanly: opening.wasShutDownCleanly)
         guard lacksCommittedRecords, !hasRecordedLoss, log.olderEndOffset == nil else { return }

@@ -198,6 +198,7 @@ extension LogStore {
             cleanerOffset: known.firstDirtyOffset,
             wasShutDownCleanly: found.opened.wasShutDownCleanly && !isRestored)
         opening.journaledEndOffset = found.opened.takeJournaledEndOffset(of: found.partition) ?? .zero
+        opening.isRestored = isRestored
         opening.isRepairable = found.partition.isRepairable
         if opening.isRepairable {
             opening.inventory = known.inventory

@@ -24,6 +24,6 @@ enum OlderLogState {
         if try WrittenBytes(file).isBlank(fault.positions) { return fault.offsets.lowerBound }
         let start = OffsetPosition(offset: fault.offsets.lowerBound, position: fault.positions.lowerBound)
         let tail = try CutTail(of: file, segment: segment.baseOffset, from: start)
-        return tail.end == start.position ? start.offset : nil
+        return tail.isDamaged || tail.hasLaterBatches ? nil : start.offset
     }
 }

@@ -43,6 +43,7 @@ enum FileRecovery {
 
     static let table: [Row] = [
         Row(name: "deleted: the removal is finished", applies: { $0.suffix == .deleted }, action: .remove),
+        Row(name: "aside: an operator has put it here", applies: { $0.suffix == .aside }, action: .keep),
         Row(
             name: "cleaned: a compaction that did not finish", applies: { $0.suffix == .cleaned },
             action: .remove),

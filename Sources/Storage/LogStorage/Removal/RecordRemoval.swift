@@ -18,6 +18,9 @@ final class RecordRemoval: @unchecked Sendable {
     private var folder: String?
     private var isFolderReady = false
 
+    /// With less room than this, moving a large end would take too many syncs.
+    private static let smallestStepByteCount: Int64 = 256 << 10
+
     /// - Parameter topicID: nil takes the ID in the log's folder.
     init(_ reason: RemovalReason, from path: String, in directory: LogDirectory, topicID: TopicID? = nil) {
         (self.reason, self.path, self.directory, self.topicID) = (reason, path, directory, topicID)
@@ -46,11 +49,13 @@ final class RecordRemoval: @unchecked Sendable {
         if setsAside, try fileSystem.attributes(of: file) != nil,
             try WrittenBytes(fileSystem.open(file, .read)).hasData(from: 0)
         {
-            try setAside { folder throws(IOError) in
+            try setAside { folder, _ throws(IOError) in
                 let name = LogLayout.name(of: file)
-                let plain = LogLayout.parse(fileName: name).map { LogLayout.fileName(.log, $0.baseOffset) }
+                let kept = LogLayout.parse(fileName: name).map {
+                    LogLayout.fileName(.log, $0.baseOffset, suffix: .aside)
+                }
                 let names = try fileSystem.openDirectory(folder)
-                try fileSystem.rename(file, to: LogLayout.path(folder, plain ?? name))
+                try fileSystem.rename(file, to: LogLayout.path(folder, kept ?? name))
                 try names.sync()
             }
         }
@@ -97,10 +102,11 @@ final class RecordRemoval: @unchecked Sendable {
         if position < end ?? .max, setsAside, case let end = min(try file.byteCount(), end ?? .max),
             end > position
         {
-            try setAside(byteCount: end - position) { folder throws(IOError) in
-                try addFile(baseOffset, to: folder) { copy throws(IOError) in
-                    try Self.copy(position..<end, of: file, to: copy)
-                }
+            try setAside(byteCount: min(end - position, Self.smallestStepByteCount)) {
+                folder, room throws(IOError) in
+                try move(
+                    position..<end, of: file, toSegment: baseOffset, in: folder,
+                    stepByteCount: max(room / 2, Self.smallestStepByteCount))
             }
         }
         try file.truncate(to: position)
@@ -144,36 +150,49 @@ final class RecordRemoval: @unchecked Sendable {
     /// Keeps batches whose file is about to be removed. Each call needs another base offset.
     func keepBatches(_ batches: [BufferSlice], baseOffset: Offset) throws(IOError) {
         invariant(reason.setsAside, "batches of \(path) are kept for the reason \(reason)")
-        try setAside(byteCount: Int64(batches.reduce(0) { $0 + $1.byteCount })) { folder throws(IOError) in
-            try addFile(baseOffset, to: folder) { file throws(IOError) in try file.write(batches, at: 0) }
+        try setAside(byteCount: Int64(batches.reduce(0) { $0 + $1.byteCount })) { folder, _ throws(IOError) in
+            try addFile(baseOffset, to: folder, syncs: true) { file throws(IOError) in
+                try file.write(batches, at: 0)
+            }
         }
     }
 
     /// Makes the folder of a loss even if no record is left to go there, because health reports it.
     func recordLoss() throws(IOError) {
-        if setsAside, reason.isLoss { try setAside { _ in } }
+        if setsAside, reason.isLoss { try setAside { _, _ in } }
     }
 
-    /// Runs `body` with the path of the folder.
+    /// Runs `body` with the path of the folder, and the bytes that it may take.
     ///
     /// Without room the removal goes on, because appends must not be refused for the sake of a copy. But a
     /// loss waits for room if the disk refuses appends anyway.
-    private func setAside(byteCount: Int64 = 0, _ body: (String) throws(IOError) -> Void) throws(IOError) {
+    private func setAside(byteCount: Int64 = 0, _ body: (String, Int64) throws(IOError) -> Void)
+        throws(IOError)
+    {
         let available = try fileSystem.space(at: directory.path).available
         let spare = available.subtractingSaturated(directory.reserveByteCount)
+        let isFull = spare < LogDirectory.reopenByteCount
+        let room = isFull ? available : spare
         do throws(IOError) {
             let folder = try readyFolder()
-            guard byteCount <= (spare > 0 ? spare : available) else {
-                throw IOError(.write, folder, .noSpace)
-            }
-            try body(folder)
+            guard byteCount <= room else { throw IOError(.write, folder, .noSpace) }
+            try body(folder, room)
         } catch {
-            let isFull = spare < LogDirectory.reopenByteCount
-            guard error.meansNoRoom, !(reason.isLoss && isFull) else { throw error }
+            guard error.meansNoRoom, !(reason.isLoss && isFull) else {
+                withdrawEmptyFolder()
+                throw error
+            }
             directory.logger.log(
                 reason.isLoss ? .error : .warn, "removed records not set aside: the disk has no room",
                 [LogField("path", path), LogField("reason", reason.name)])
         }
+    }
+
+    /// The caller will try again with another removal, and each attempt would leave a report of its own.
+    private func withdrawEmptyFolder() {
+        guard let folder, StrayFolder(at: folder, fileSystem)?.byteCount == 0 else { return }
+        try? RecordRemoval(.discarded, from: folder, in: directory).removeFolder()
+        isFolderReady = false
     }
 
     private func readyFolder() throws(IOError) -> String {
@@ -197,12 +216,33 @@ final class RecordRemoval: @unchecked Sendable {
         return made
     }
 
-    private func addFile(_ baseOffset: Offset, to folder: String, _ fill: (any File) throws(IOError) -> Void)
-        throws(IOError)
-    {
+    /// Copies the end of a segment. If the disk has no room for all of it, this goes backwards in steps, and
+    /// cuts the segment after each. A crash between two steps may then cost the batch that they divide.
+    private func move(
+        _ range: Range<Int64>, of file: any File, toSegment baseOffset: Offset, in folder: String,
+        stepByteCount: Int64
+    ) throws(IOError) {
+        var step = max(range.lowerBound, range.upperBound - stepByteCount)..<range.upperBound
+        let target = try addFile(baseOffset, to: folder, syncs: reason.syncsAtOnce || step != range) {
+            target throws(IOError) in
+            try Self.copy(step, of: file, to: target, origin: range.lowerBound)
+        }
+        while step.lowerBound > range.lowerBound {
+            try file.truncate(to: step.lowerBound)
+            try file.sync(.data)
+            step = max(range.lowerBound, step.lowerBound - stepByteCount)..<step.lowerBound
+            try Self.copy(step, of: file, to: target, origin: range.lowerBound)
+            try target.sync(.data)
+        }
+    }
+
+    @discardableResult
+    private func addFile(
+        _ baseOffset: Offset, to folder: String, syncs: Bool, _ fill: (any File) throws(IOError) -> Void
+    ) throws(IOError) -> any File {
         let names = try fileSystem.openDirectory(folder)
         let file = try fileSystem.open(
-            LogLayout.path(folder, LogLayout.fileName(.log, baseOffset)), .createNew)
+            LogLayout.path(folder, LogLayout.fileName(.log, baseOffset, suffix: .aside)), .createNew)
         do {
             try fill(file)
         } catch {
@@ -210,17 +250,21 @@ final class RecordRemoval: @unchecked Sendable {
             try? fileSystem.remove(file.path)
             throw error
         }
-        guard reason.syncsAtOnce else { return }
+        guard syncs else { return file }
         try file.sync(.full)
         try names.sync()
+        return file
     }
 
-    private static func copy(_ range: Range<Int64>, of file: any File, to target: any File) throws(IOError) {
+    /// - Parameter origin: the position in `file` at which `target` begins.
+    private static func copy(_ range: Range<Int64>, of file: any File, to target: any File, origin: Int64 = 0)
+        throws(IOError)
+    {
         let reader = PacedReader(file)
         for start in stride(from: range.lowerBound, to: range.upperBound, by: reader.buffer.byteCount) {
             let wanted = min(reader.buffer.byteCount, Int(range.upperBound - start))
             let count = try reader.read(into: reader.buffer, 0..<wanted, at: start)
-            try target.write([BufferSlice(reader.buffer, 0..<count)], at: start - range.lowerBound)
+            try target.write([BufferSlice(reader.buffer, 0..<count)], at: start - origin)
         }
     }
 }

@@ -52,7 +52,7 @@ public struct SetAsideSummary: Sendable, Equatable {
     /// up to there.
     public func isCommitted(in log: PartitionLog) -> Bool {
         let last: Offset = offsets.upperBound - 1
-        return last < log.highWatermark && log.leaderEpochs.epoch(for: last) == lastEpoch
+        return last < log.highWatermark && log.leaderEpochs.epoch(for: last) == lastEpoch && !log.lacksRecords
     }
 
     /// Nil if the file is missing or malformed.

@@ -55,7 +55,7 @@ public struct StrayFolder: Sendable {
         let files: [(name: String, byteCount: Int64)] = entries.map(\.name).sorted().map {
             ($0, (try? fileSystem.attributes(of: LogLayout.path(path, $0)))?.byteCount ?? 0)
         }
-        recordFiles = files.filter { LogLayout.holdsRecords($0.name) }
+        recordFiles = files.filter { LogLayout.holdsRecords($0.name) && $0.byteCount > 0 }
         byteCount = (reason == nil ? files : recordFiles).reduce(0) { $0.addingSaturated($1.byteCount) }
         summary = reason == nil ? nil : SetAsideSummary(readingIn: path, fileSystem)
     }

@@ -70,7 +70,8 @@ final class StrayWatch {
     /// Ends the report of a loss if the replica has copied the records again. Where no intact batch is left
     /// to tell, the other replicas have the records, or report their own loss.
     private func reconsiderLoss(_ folder: StrayFolder) {
-        guard let summary = folder.summary else { return }
+        // Replicas that were added to an only copy have copied its loss.
+        guard let summary = folder.summary, folder.reason != .missingEnd else { return }
         eagerUntilMilliseconds = max(
             eagerUntilMilliseconds, folder.timeMilliseconds.addingSaturated(Self.recentLossMilliseconds))
         if summary.offsets.isEmpty { return folder.reason == .shorterLeader ? () : clearLoss(folder) }
