@@ -44,6 +44,22 @@ struct LogStartWriteTests {
         #expect(node.manager.all.map(\.logStartOffset) == [Offset(7)])
     }
 
+    @Test("a follower does not confirm a log start offset whose write has failed, and writes it again")
+    func followerOnFullDisk() throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        let log = try log(0, node)
+        node.disk.install(DiskFaultPlan([DiskFault([.rename], trigger: .from(1), effect: .fail(.noSpace))]))
+        for start in [Offset(5), Offset(7)] {
+            #expect(throws: LogError.self) { try log.advanceLogStartDurably(to: start) }
+            #expect(log.logStartOffset == start && log.confirmedLogStartOffset == .zero)
+        }
+        node.disk.liftFaults()
+        try log.retryLogStartWrite()
+        #expect(log.confirmedLogStartOffset == Offset(7))
+        try node.restart(power: true)
+        #expect(node.manager.all.map(\.logStartOffset) == [Offset(7)])
+    }
+
     @Test("a producer of deleted segments is known after a power loss", arguments: [false, true])
     func producerState(hasLostSnapshots: Bool) throws {
         let node = try LogManagerTests.Node(directories: ["/one"])

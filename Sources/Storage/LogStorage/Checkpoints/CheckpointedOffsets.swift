@@ -16,8 +16,9 @@ struct CheckpointedOffsets {
     private(set) var logStartOffset: Offset
     /// The next write of the checkpoint file will store a log start offset of at least this value.
     private(set) var notedLogStartOffset: Offset
-    /// Where the log started before `advanceLogStartDurably`, while that call's write is in progress.
+    /// Where the log started before `advanceLogStartDurably`, until a write has succeeded.
     private var logStartBeforeWrite: Offset?
+    private(set) var isWritingLogStart = false
 
     init(recoveryPoint: Offset, logStartOffset start: Offset) {
         (self.recoveryPoint, logStartOffset, notedLogStartOffset) = (recoveryPoint, start, start)
@@ -29,6 +30,7 @@ struct CheckpointedOffsets {
 
     mutating func noteWritten(logStart: Offset) {
         (logStartOffset, notedLogStartOffset) = (logStart, logStart)
+        logStartBeforeWrite = nil
     }
 
     mutating func noteTruncation(to offset: Offset) { recoveryPoint = min(recoveryPoint, offset) }
@@ -39,8 +41,17 @@ struct CheckpointedOffsets {
         return notedLogStartOffset
     }
 
-    var isWritingLogStart: Bool { logStartBeforeWrite != nil }
-    mutating func beginLogStartWrite(from offset: Offset) { logStartBeforeWrite = offset }
-    mutating func endLogStartWrite() { logStartBeforeWrite = nil }
+    var hasFailedLogStartWrite: Bool { logStartBeforeWrite != nil && !isWritingLogStart }
+
+    mutating func beginLogStartWrite(from offset: Offset) {
+        logStartBeforeWrite = logStartBeforeWrite ?? offset
+        isWritingLogStart = true
+    }
+
+    mutating func endLogStartWrite(isStored: Bool) {
+        if isStored { logStartBeforeWrite = nil }
+        isWritingLogStart = false
+    }
+
     func confirmed(logStart: Offset) -> Offset { min(logStartBeforeWrite ?? logStart, logStart) }
 }

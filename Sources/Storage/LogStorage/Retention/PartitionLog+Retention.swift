@@ -150,25 +150,6 @@ extension PartitionLog {
         logStartOffset = offset
         producers.truncateHead(to: offset)
     }
-
-    /// The log start offset that a follower tells its leader, which then responds to DeleteRecords.
-    public var confirmedLogStartOffset: Offset { checkpointed.confirmed(logStart: logStartOffset) }
-
-    /// Advances the log start offset, and writes it as file work. It does nothing during an earlier write.
-    /// The observer hears of the write's end.
-    public func advanceLogStartDurably(to offset: Offset) throws(LogError) {
-        let before = logStartOffset
-        guard offset > before, !checkpointed.isWritingLogStart else { return }
-        try advanceLogStart(to: offset)
-        // The controller stores where a tiered partition starts.
-        guard !isTiered, let write = recoveryPointKeeper?.noteLogStart(of: self) else { return }
-        checkpointed.beginLogStartWrite(from: before)
-        // On a full disk the offset is confirmed all the same, because the deletion is what frees space.
-        try startFileWork("log start offset", { _ in try write.write() }) { [self] _ in
-            checkpointed.endLogStartWrite()
-            afterFileWork { [self] in if !isClosed { observer?.logAdvanced(self) } }
-        }
-    }
 }
 
 extension LogPlace {
