@@ -233,6 +233,30 @@ def test_records_are_not_given_up_while_a_replica_that_may_have_them_is_down(sys
     assert (read(cluster, "once"), read(cluster, "twice")) == (VALUES, VALUES[:7] + VALUES[8:])
 
 
+@pytest.mark.seconds(8)
+def test_an_incomplete_replica_is_shown_and_keeps_the_other_from_being_removed(system):
+    cluster = Cluster(system, SETTINGS, voters=1)
+    cluster.start(2)
+    create(cluster, {"events": [1, 2]})
+    write(cluster, ["events"])
+    cluster.stop(2)
+    cluster.stop(1)
+    remove_segments(cluster.data(1) / "events-0", 1)
+    cluster.start(1)
+    assert "damage not repaired" in cluster.log(1), "the node is ready only when the repair has failed"
+    cluster.dmq("topic", "alter", "events", "--replicas", 1)
+    partition = cluster.partitions("events")[0]
+    assert (partition["replicas"], partition["incompleteReplicas"]) == ([1, 2], [1])
+    status = Rest(cluster.addresses[1]).get("storage/replication/status")
+    assert status["partitions"][0]["incompleteReplicas"] == [1]
+    assert "incomplete on broker 1" in cluster.dmq("topic", "describe", "events")
+    assert "events-0 is incomplete on broker 1" in cluster.health()
+
+    cluster.start(2)
+    wait_for("the end of the move", lambda: cluster.partitions("events")[0]["replicas"] == [1])
+    assert read(cluster, "events") == VALUES
+
+
 def test_a_voter_without_a_broker_is_scrubbed_too(system):
     address = f"127.0.0.1:{free_port()}"
     shared = {"controller.quorum.voters": f"1@{address}", "controller.listener.names": "CONTROLLER"}

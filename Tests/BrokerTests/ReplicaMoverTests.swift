@@ -1,6 +1,5 @@
 import Base
 import KafkaProtocol
-import LogStorage
 import RecordFormat
 import Replication
 import SimulationKit
@@ -8,6 +7,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import LogStorage
 
 /// Partitions of several pieces in three log directories, and a mover whose reads wait for the test.
 private final class Moves {
@@ -66,6 +66,17 @@ struct ReplicaMoverTests {
         #expect(moves.moved == fast)
         moves.read()
         #expect(moves.moved == fast + slow)
+    }
+
+    @Test("an incomplete log stays where it is, also if that turns out during its move")
+    func incompleteLog() throws {
+        let moves = try Moves()
+        let partition = moves.partitions(in: "/one")[0]
+        #expect(moves.mover.move(partition, to: "/three") == .none)
+        moves.fixture.core.logs[partition]?.integrity.leftovers.isPartlyCopied = true
+        moves.read()
+        #expect(moves.moved.isEmpty)
+        #expect(moves.mover.move(partition, to: "/two") == .kafkaStorageError)
     }
 
     @Test("a move that waits ends with its log, and does not take a new log of the same name")

@@ -8,11 +8,12 @@ struct ReadinessTests {
 
     private func facts(
         hasQuorum: Bool = true, isFenced: Bool = false, hasLeader: Bool = true, isInSync: Bool = true,
-        isAdding: Bool = false, hasDirectory: Bool = true
+        isAdding: Bool = false, hasDirectory: Bool = true, isRepairing: Bool = false
     ) -> Readiness.Facts {
         var facts = Readiness.Facts(hasQuorum: hasQuorum, isFenced: isFenced)
         facts.add(
-            events, hasLeader: hasLeader, isInSync: isInSync, isAdding: isAdding, hasDirectory: hasDirectory)
+            events, hasLeader: hasLeader, isInSync: isInSync, isAdding: isAdding, hasDirectory: hasDirectory,
+            isRepairing: isRepairing)
         return facts
     }
 
@@ -22,6 +23,7 @@ struct ReadinessTests {
         case .ready(let leaderless): "ready, \(leaderless.count) leaderless"
         case .waiting(.catchingUp(let replicas)): "behind in \(replicas.example?.description ?? "")"
         case .waiting(.failedDirectory(let replicas)): "\(replicas.count) failed"
+        case .waiting(.repairing(let replicas)): "\(replicas.count) incomplete"
         case .waiting(.noQuorum): "no quorum"
         case .waiting(.fenced): "fenced"
         }
@@ -32,6 +34,7 @@ struct ReadinessTests {
         #expect(outcome(facts()) == "ready, 0 leaderless")
         #expect(outcome(facts(hasQuorum: false)) == "no quorum")
         #expect(outcome(facts(isFenced: true)) == "fenced")
+        #expect(outcome(facts(isRepairing: true)) == "1 incomplete")
         #expect(outcome(facts(isInSync: false)) == "behind in events-0")
         #expect(outcome(facts(isInSync: false, hasDirectory: false)) == "1 failed")
     }

@@ -8,13 +8,15 @@ import Testing
 struct ReplicaCountTests {
     private let racks: [Int32: String] = [1: "a", 2: "a", 3: "b", 4: ""]
 
-    private func topic(_ replicas: [Int32], inSync: [Int32]? = nil, leader: Int32? = 1) -> TopicDescription {
+    private func topic(
+        _ replicas: [Int32], inSync: [Int32]? = nil, leader: Int32? = 1, incomplete: [Int32] = []
+    ) -> TopicDescription {
         TopicDescription(
             name: "t", id: TopicID.none, isInternal: false,
             partitions: [
                 PartitionDescription(
                     partition: 0, leader: leader, leaderEpoch: LeaderEpoch(0), replicas: replicas,
-                    inSyncReplicas: inSync ?? replicas, offlineReplicas: [])
+                    inSyncReplicas: inSync ?? replicas, offlineReplicas: [], incompleteReplicas: incomplete)
             ])
     }
 
@@ -34,6 +36,7 @@ struct ReplicaCountTests {
     @Test("the leader stays, and replicas that are in sync before others")
     func fewer() {
         #expect(replicas(2, topic([2, 1, 3], inSync: [1, 3])) == [1, 3])
+        #expect(replicas(2, topic([2, 1, 3], incomplete: [2])) == [1, 3])
         #expect(replicas(1, topic([2, 3, 1])) == [1])
         #expect(replicas(1, topic([2, 3], leader: nil)) == [2])
     }

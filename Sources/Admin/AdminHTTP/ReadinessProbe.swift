@@ -65,6 +65,11 @@ final class ReadinessProbe: Sendable {
                 "Replicas of this broker are in a log directory that is offline: \(named(replicas)).",
                 "Repair or replace the disk, and restart the broker; dmq log-dirs names it."
             )
+        case .repairing(let replicas):
+            (
+                "Replicas of this broker are incomplete: \(named(replicas)).",
+                "Wait before you stop another node; dmq cluster scrub --status shows what remains."
+            )
         case .catchingUp(let replicas):
             (
                 "Replicas of this broker are not in sync yet: \(named(replicas)).",

@@ -15,8 +15,7 @@ extension CrashedReplicasField {
         var writer = ByteWriter()
         for replica in replicas {
             writer.write(replica.nodeID)
-            writer.write(replica.logEnd?.epoch.rawValue ?? -1)
-            writer.write(replica.logEnd?.offset.rawValue ?? -1)
+            LogEnd.write(replica.logEnd, to: &writer)
         }
         return make(bytes: writer.bytes)
     }
@@ -29,9 +28,22 @@ extension CrashedReplicasField {
         while let nodeID = try? reader.read(Int32.self), let epoch = try? reader.read(Int32.self),
             let offset = try? reader.read(Int64.self)
         {
-            let end = offset < 0 ? nil : LogEnd(epoch: LeaderEpoch(epoch), offset: Offset(offset))
+            let end = LogEnd(storedEpoch: epoch, offset: offset)
             replicas.append(CrashedReplica(nodeID: nodeID, logEnd: end))
         }
         return replicas
+    }
+}
+
+extension LogEnd {
+    /// Nil if the numbers stand for an end that is not known.
+    init?(storedEpoch epoch: Int32, offset: Int64) {
+        if offset < 0 { return nil }
+        self.init(epoch: LeaderEpoch(epoch), offset: Offset(offset))
+    }
+
+    static func write(_ end: LogEnd?, to writer: inout ByteWriter) {
+        writer.write(end?.epoch.rawValue ?? -1)
+        writer.write(end?.offset.rawValue ?? -1)
     }
 }

@@ -39,13 +39,18 @@ public struct PartitionImage: Equatable, Sendable {
         let eligibleLeaders: [Int32]
         let lastKnownLeaders: [Int32]
         let crashedReplicas: [CrashedReplica]
+        let reports: [ReplicaReport]
 
         /// Returns nil if there is nothing to store, so that most partitions do not allocate this object.
         init?(
             removing: [Int32], adding: [Int32], eligible: [Int32], lastKnown: [Int32],
-            crashed: [CrashedReplica]
+            crashed: [CrashedReplica], reports: [ReplicaReport]
         ) {
-            if removing.isEmpty && adding.isEmpty && eligible.isEmpty && lastKnown.isEmpty { return nil }
+            if removing.isEmpty && adding.isEmpty && eligible.isEmpty && lastKnown.isEmpty && reports.isEmpty
+            {
+                return nil
+            }
+            self.reports = reports
             removingReplicas = removing
             addingReplicas = adding
             eligibleLeaders = eligible
@@ -59,7 +64,7 @@ public struct PartitionImage: Equatable, Sendable {
             left.removingReplicas == right.removingReplicas && left.addingReplicas == right.addingReplicas
                 && left.eligibleLeaders == right.eligibleLeaders
                 && left.lastKnownLeaders == right.lastKnownLeaders
-                && left.crashedReplicas == right.crashedReplicas
+                && left.crashedReplicas == right.crashedReplicas && left.reports == right.reports
         }
     }
 
@@ -78,6 +83,8 @@ public struct PartitionImage: Equatable, Sendable {
     public var eligibleLeaders: [Int32] { rare?.eligibleLeaders ?? [] }
     /// The eligible leader replicas whose brokers have crashed since they were in the ISR.
     public var crashedReplicas: [CrashedReplica] { rare?.crashedReplicas ?? [] }
+    /// What brokers have reported about their logs. Some reports may have lapsed: ask `Completeness`.
+    public var reports: [ReplicaReport] { rare?.reports ?? [] }
     /// The last leader, while the partition has none (KIP-966).
     public var lastKnownLeaders: [Int32] { rare?.lastKnownLeaders ?? [] }
 
@@ -110,7 +117,8 @@ public struct PartitionImage: Equatable, Sendable {
             removing: record.removingReplicas, adding: record.addingReplicas,
             eligible: record.eligibleLeaderReplicas ?? [],
             lastKnown: record.lastKnownEligibleLeaderReplicas ?? [],
-            crashed: CrashedReplicasField.read(record.unknownTaggedFields) ?? [])
+            crashed: CrashedReplicasField.read(record.unknownTaggedFields) ?? [],
+            reports: ReplicaReportsField.read(record.unknownTaggedFields) ?? [])
     }
 
     /// Returns `other` if it equals `value`, otherwise `value`. Equal arrays then share their storage, which
@@ -142,7 +150,11 @@ public struct PartitionImage: Equatable, Sendable {
         // The end of a reassignment, and one that replaces it, are not the balancer's unless they say so.
         if change.addingReplicas != nil || change.removingReplicas != nil { placement.moveReason = 0 }
         if let new = Placement(change.unknownTaggedFields) { placement = new }
-        if rare != nil || change.removingReplicas != nil || change.addingReplicas != nil
+        // A controller that maintains the reports repeats them with each change of the replicas. Under any
+        // other controller they end, because no broker could withdraw them.
+        let keepsReports = change.replicas == nil && change.inSyncReplicas == nil
+        let reports = ReplicaReportsField.read(change.unknownTaggedFields) ?? (keepsReports ? reports : [])
+        if rare != nil || !reports.isEmpty || change.removingReplicas != nil || change.addingReplicas != nil
             || change.eligibleLeaderReplicas != nil || change.lastKnownEligibleLeaderReplicas != nil
         {
             rare = Rare(
@@ -150,7 +162,8 @@ public struct PartitionImage: Equatable, Sendable {
                 adding: change.addingReplicas ?? addingReplicas,
                 eligible: change.eligibleLeaderReplicas ?? eligibleLeaders,
                 lastKnown: change.lastKnownEligibleLeaderReplicas ?? lastKnownLeaders,
-                crashed: CrashedReplicasField.read(change.unknownTaggedFields) ?? crashedReplicas)
+                crashed: CrashedReplicasField.read(change.unknownTaggedFields) ?? crashedReplicas,
+                reports: reports)
         }
     }
 
@@ -189,6 +202,7 @@ public struct PartitionImage: Equatable, Sendable {
             record.unknownTaggedFields = [CrashedReplicasField.make(crashedReplicas)]
         }
         if placement != Placement() { record.unknownTaggedFields.append(placement.field) }
+        if !reports.isEmpty { record.unknownTaggedFields.append(ReplicaReportsField.make(reports)) }
         return record
     }
 }

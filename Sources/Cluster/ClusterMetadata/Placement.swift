@@ -31,4 +31,10 @@ public struct Placement: Hashable, Sendable {
 
     /// For `unknownTaggedFields`, after any `CrashedReplicasField`.
     public var field: UnknownTaggedField { PlacementField.make(bytes: [isByHand ? 1 : 0, moveReason]) }
+
+    /// Adds the field to a change, whose tags have to ascend.
+    public func write(to record: inout PartitionChangeRecord) {
+        let index = record.unknownTaggedFields.count { $0.tag < PlacementField.tag }
+        record.unknownTaggedFields.insert(field, at: index)
+    }
 }

@@ -31,6 +31,7 @@ public struct Diagnosis: Sendable {
         examinePartitions(isVisible)
         // Damage comes late, because it must not pass for the cause of a node's other problems.
         for report in facts.integrity { problems += Finding.ofDamage(report, isVisible: isVisible) }
+        examineIncomplete(isVisible)
         if let finding = Finding.ofOverdueScrubs(facts.integrity) { addCause(finding) }
         for finding in facts.blockers { addCause(finding) }
         if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }
@@ -212,6 +213,16 @@ public struct Diagnosis: Sendable {
                         + "on broker \(shortage.broker)\(consequence)",
                     remedy: "wait until it has caught up; dmq topic describe shows how far it is",
                     nodes: [shortage.broker]))
+        }
+    }
+
+    /// Names incomplete replicas with their cause, which is damage or a broker that is down or behind.
+    private mutating func examineIncomplete(_ isVisible: (String) -> Bool) {
+        for (broker, partitions) in facts.survey.incomplete.sorted(by: { $0.key < $1.key }) {
+            guard let index = cause(of: [broker]) else { continue }
+            problems[index].details.append(
+                "\(Self.list(partitions, isVisible)) \(partitions.count == 1 ? "is" : "are") incomplete on "
+                    + "broker \(broker), so the other replicas are needed")
         }
     }
 

@@ -22,6 +22,7 @@ public struct Readiness: Sendable {
         let hasQuorum: Bool
         let isFenced: Bool
         fileprivate var behind = Replicas()
+        fileprivate var repairing = Replicas()
         fileprivate var failed = Replicas()
         fileprivate var leaderless = Replicas()
 
@@ -34,10 +35,14 @@ public struct Readiness: Sendable {
         /// Adds one of the node's replicas.
         /// - Parameter isAdding: a reassignment adds the replica. Such a replica is not needed for
         ///   `min.insync.replicas`, and may be copied for hours.
+        /// - Parameter isRepairing: the replica is incomplete, and its repair has not failed. A hole that no
+        ///   copy can fill must not keep the node unready.
         public mutating func add(
-            _ partition: TopicPartition, hasLeader: Bool, isInSync: Bool, isAdding: Bool, hasDirectory: Bool
+            _ partition: TopicPartition, hasLeader: Bool, isInSync: Bool, isAdding: Bool, hasDirectory: Bool,
+            isRepairing: Bool = false
         ) {
             if !hasLeader { return leaderless.add(partition) }
+            if isRepairing, !isAdding { return repairing.add(partition) }
             if isInSync || isAdding { return }
             if hasDirectory { behind.add(partition) } else { failed.add(partition) }
         }
@@ -50,6 +55,7 @@ public struct Readiness: Sendable {
         /// The log directory of these replicas is offline, so they cannot catch up.
         case failedDirectory(Replicas)
         case catchingUp(Replicas)
+        case repairing(Replicas)
     }
 
     /// The result of a check.
@@ -72,6 +78,7 @@ public struct Readiness: Sendable {
             if facts.isFenced { return .waiting(.fenced) }
             if facts.failed.example != nil { return .waiting(.failedDirectory(facts.failed)) }
             if facts.behind.example != nil { return .waiting(.catchingUp(facts.behind)) }
+            if facts.repairing.example != nil { return .waiting(.repairing(facts.repairing)) }
         }
         isReached = true
         return .ready(leaderless: facts.leaderless)

@@ -51,9 +51,14 @@ public struct ReplicaSurvey: Sendable {
     /// The numbers of replicas on brokers that are not registered.
     private var orphans: [Int32: Int] = [:]
     private(set) var shortages: [Shortage: [TopicPartition]] = [:]
+    /// The partitions with an incomplete replica, by its broker.
+    private(set) var incomplete: [Int32: [TopicPartition]] = [:]
 
     /// The topics that findings may name, with repetitions.
-    public var topics: [String] { leaderless.map(\.partition.topic) + shortages.values.joined().map(\.topic) }
+    public var topics: [String] {
+        leaderless.map(\.partition.topic) + shortages.values.joined().map(\.topic)
+            + incomplete.values.joined().map(\.topic)
+    }
 
     public init(registered: Set<Int32>, online: Set<Int32>) {
         self.registered = registered
@@ -63,6 +68,11 @@ public struct ReplicaSurvey: Sendable {
     /// Counts the replicas of any partition.
     public mutating func count(_ replicas: [Int32]) {
         for replica in replicas where !registered.contains(replica) { orphans[replica, default: 0] += 1 }
+    }
+
+    /// Adds the replicas of any partition that lack committed records.
+    public mutating func addIncomplete(_ replicas: [Int32], of partition: TopicPartition) {
+        for replica in replicas { incomplete[replica, default: []].append(partition) }
     }
 
     /// Adds a partition with a leader.

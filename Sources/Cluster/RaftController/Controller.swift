@@ -153,7 +153,9 @@ public final class Controller {
             tick()
             var refusal: CommandRefusal?
             if let broker {
-                submit(broker) { if case .failure(let reason) = $0 { refusal = reason } }
+                submit(broker.beforeRecovery(in: image)) {
+                    if case .failure(let reason) = $0 { refusal = reason }
+                }
             }
             try quorum.syncNow()
             if let refusal { throw ControllerError.refused(refusal) }

@@ -150,9 +150,15 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         guard let leaderOffsets else { return }
         let before = log.highWatermark
         log.advanceHighWatermark(to: leaderOffsets.highWatermark)
-        if log.highWatermark != before { wakeConsumers() }
+        if log.highWatermark != before {
+            invariant(
+                before < log.highWatermark
+                    && log.highWatermark <= min(leaderOffsets.highWatermark, log.writtenEndOffset),
+                "\(partition): a follower's high watermark grows, up to the leader's and its own records")
+            wakeConsumers()
+        }
         let start = min(leaderOffsets.logStart, log.highWatermark)
-        // Fails where the disk does, and that ends the use of the log anyway.
+        // After a failure the offset stays unconfirmed, and `ReplicaManager.retry` writes it again.
         if start > log.logStartOffset { try? log.advanceLogStartDurably(to: ownStart(following: start)) }
     }
 
@@ -186,6 +192,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     /// The log is a part of the leader's. Appends the records that follow in it, queued on return.
     func append(_ records: BufferSlice?, highWatermark: Offset, logStart: Offset) throws(LogError) {
         if let records, records.byteCount > 0 {
+            invariant(!hasEnded && leader != nil, "\(partition): only a follower appends fetched records")
             try appendBatches(records, highWatermark: highWatermark, logStart: logStart)
         }
         leaderOffsets = (highWatermark, logStart)

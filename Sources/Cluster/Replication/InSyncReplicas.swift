@@ -50,6 +50,7 @@ struct InSyncReplicas {
 
     mutating func propose(_ proposal: InSyncProposal) {
         invariant(pending == nil, "one change of in-sync replicas at a time")
+        invariant(proposal.partitionEpoch == partitionEpoch, "a proposal changes the latest known state")
         pending = Pending(proposal: proposal, retryTime: nil)
     }
 

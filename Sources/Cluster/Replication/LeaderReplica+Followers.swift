@@ -63,6 +63,10 @@ extension LeaderReplica {
         while index < followers.count {
             if followers[index].counts {
                 endOffset = min(endOffset, followers[index].durableEndOffset(isSynced: isSynced))
+            } else {
+                invariant(
+                    !inSync.counts(followers[index].nodeID),
+                    "\(partition): the high watermark waits for every replica that may be elected")
             }
             index += 1
         }
@@ -146,11 +150,12 @@ extension LeaderReplica {
         guard progress.lastFetchedEpoch <= leaderEpoch else {
             throw .unknownLeaderEpoch(partition, asked: progress.lastFetchedEpoch, current: leaderEpoch)
         }
+        // Such a follower would drop its log, which may have the only copy of what this one lacks. Or it
+        // would copy a half-repaired compacted part, and pass for complete.
+        if progress.fetchOffset < log.purgedEndOffset, log.lacksRecords {
+            throw .log(partition, .awaitsRepair(reason: "a follower cannot copy a damaged log"))
+        }
         if let diverging = divergence(of: progress) {
-            // The follower's log may have the only copy of what this one lacks.
-            if diverging == .wholeLog, log.lacksRecords {
-                throw .log(partition, .awaitsRepair(reason: "a follower cannot copy a damaged log"))
-            }
             if diverging == .wholeLog { followers[index].abandonCopy(progress) }
             return diverging
         }
@@ -259,6 +264,12 @@ extension LeaderReplica {
             }
             return InSyncProposal.Member(nodeID: id, brokerEpoch: follower.brokerEpoch)
         }
+        invariant(members.contains { $0.nodeID == nodeID }, "\(partition): the leader stays in sync")
+        for follower in followers where isMember(follower) && !inSync.committed.contains(follower.nodeID) {
+            invariant(
+                follower.hasAll(upTo: log.highWatermark, isSynced: isSynced),
+                "\(partition): replica \(follower.nodeID) joins with all committed records")
+        }
         let proposal = InSyncProposal(
             partition: partition, topicID: topicID, leaderEpoch: leaderEpoch,
             partitionEpoch: inSync.partitionEpoch, inSyncReplicas: members)
@@ -273,6 +284,7 @@ extension LeaderReplica {
         let before = inSync.committed
         guard inSync.applyCommitted(replicas, partitionEpoch: partitionEpoch) else { return false }
         if before != replicas { context.inSyncChanges.note(before, replicas) }
+        for index in followers.indices { updateCount(index) }
         return true
     }
 

@@ -44,6 +44,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     init(
         log: PartitionLog, assignment: PartitionAssignment, nodeID: Int32, context: ReplicaContext
     ) throws(ReplicaError) {
+        invariant(
+            assignment.leader == nodeID && assignment.replicas.contains(nodeID),
+            "\(assignment.partition): only the elected replica leads")
         do { try log.continueRemoteTier() } catch { throw .log(assignment.partition, error) }
         self.log = log
         self.assignment = assignment
@@ -100,6 +103,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// Takes over what the metadata says now. The topic is the same, and no other broker has led meanwhile.
     func update(_ new: PartitionAssignment) throws(ReplicaError) {
         invariant(new.topicID == topicID, "\(partition) is of topic ID \(topicID) and stays so")
+        invariant(
+            new.leader == nodeID && new.leaderEpoch.rawValue <= leaderEpoch.rawValue &+ 1,
+            "\(partition): a leadership skips no epoch, but \(new.leaderEpoch) follows \(leaderEpoch)")
         let begins = new.leaderEpoch > leaderEpoch
         if takeInSync(new.inSyncReplicas, partitionEpoch: new.partitionEpoch) {
             assignment = new
@@ -196,6 +202,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             throw .notEnoughReplicas(
                 partition, inSync: inSync.committed.count, needed: assignment.neededInSyncReplicas)
         }
+        let before = log.highWatermark
         let result: LogAppendResult
         do {
             result = try log.appendAsLeader(
@@ -205,6 +212,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         }
         meter.bytesIn &+= batches.byteCount
         let endOffset = result.lastOffset + 1
+        invariant(
+            result.isDuplicate || endOffset > before,
+            "\(partition): new records end at \(endOffset), above the high watermark \(before)")
         switch acks {
         case .none:
             return Appended(result: result, isAcknowledged: true)
@@ -307,7 +317,12 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     func replicasAdvanced() {
         let before = log.highWatermark
         let endOffset = advanceHighWatermark()
+        invariant(
+            log.highWatermark == before || before < log.highWatermark && log.highWatermark <= endOffset,
+            "\(partition): the high watermark grows, and only to what all in-sync replicas have")
         while let entry = produceWaiters.committed.takeFirst(upTo: log.highWatermark) {
+            invariant(
+                entry.endOffset <= log.highWatermark, "\(partition): only committed records are acknowledged")
             entry.waiter.appendFinished(part: entry.part, error: nil)
         }
         if !hasEnoughInSync { refuseAppends(upTo: endOffset) }

@@ -79,7 +79,7 @@ public final class OpenedDirectory: Sendable {
     /// Set if the broker that used the directory last was shut down cleanly.
     public let cleanShutdown: CleanShutdownMarker?
     /// The broker epoch of the last registration, as stored in this directory; nil if unknown.
-    let lastBrokerEpoch: Int64?
+    public let lastBrokerEpoch: Int64?
     private let lock: Locked<(any DirectoryLock)?>
     private let isUnclean = Locked(false)
     private let journaledEnds: Locked<JournalReplay.DurableEnds>

@@ -54,6 +54,10 @@ struct PartitionFixture {
         case restart(Int32)
         /// A crashed replica says where its log ends.
         case logEnd(Int32, epoch: Int32, offset: Int64, isOverdue: Bool = false)
+        /// A broker says what its replica lacks.
+        case lacks(Int32, Shortfall)
+        /// Nil cancels the reassignment.
+        case reassign([Int32]?)
         /// A started broker has caught up with the metadata.
         case heartbeat(Int32)
         /// A broker asks twice whether it may stop, and does.
@@ -74,6 +78,13 @@ struct PartitionFixture {
         case .logEnd(let id, let last, let offset, let isOverdue):
             let end = LogEnd(epoch: LeaderEpoch(last), offset: Offset(offset))
             _ = try run(report(LogEndReport(end, isOverdue: isOverdue), of: id))
+        case .lacks(let id, let shortfall):
+            var command = report(nil, of: id)
+            command.changes[0].shortfall = shortfall
+            _ = try run(command)[0].result.get()
+        case .reassign(let replicas):
+            let command = AlterPartitionReassignments([.init(Self.place, replicas: replicas)], isByHand: true)
+            if let refusal = try run(command)[0].refusal { throw refusal }
         case .heartbeat(let id): _ = try run(BrokerHeartbeat(brokerID: id, brokerEpoch: epoch(id)))
         case .stop(let id):
             let request = BrokerHeartbeat(brokerID: id, brokerEpoch: epoch(id), wantsShutDown: true)
@@ -115,7 +126,7 @@ struct PartitionFixture {
         return try run(command)[0].result
     }
 
-    func report(_ report: LogEndReport, of id: Int32) -> AlterPartition {
+    func report(_ report: LogEndReport?, of id: Int32) -> AlterPartition {
         var change = AlterPartition.Change(
             topicID: topic.id, partition: 0, leaderEpoch: partition.leaderEpoch,
             partitionEpoch: partition.partitionEpoch, inSyncReplicas: [:])

@@ -57,6 +57,7 @@ extension ClusterHealth.Report {
         for (place, state) in states {
             let partition = state.partition
             survey.count(partition.replicas)
+            survey.addIncomplete(partition.incompleteReplicas, of: place)
             if partition.leader != nil {
                 survey.addLed(
                     place, state.health, replicas: partition.replicas, inSync: partition.inSyncReplicas,

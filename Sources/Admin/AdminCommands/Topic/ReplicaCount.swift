@@ -26,7 +26,8 @@ struct ReplicaCount {
                 let replicas = settled[place] ?? partition.replicas
                 if replicas.count == count { continue }
                 targets[place] = choice.resize(
-                    replicas, to: count, leader: partition.leader, inSync: partition.inSyncReplicas)
+                    replicas, to: count, leader: partition.leader,
+                    inSync: partition.inSyncReplicas.filter { !partition.incompleteReplicas.contains($0) })
             }
         }
     }

@@ -38,6 +38,9 @@ struct ReplicaState {
             words.append(health.isAtMinimum ? "under-replicated, at min ISR" : "under-replicated")
         case nil: break
         }
+        if !partition.incompleteReplicas.isEmpty {
+            words.append("incomplete on \(brokerList(partition.incompleteReplicas))")
+        }
         if move != nil { words.append("moving") }
         return words.isEmpty ? "ok" : words.joined(separator: ", ")
     }
@@ -75,6 +78,7 @@ extension ReplicaState {
         json.field("underReplicated", health.isUnderReplicated)
         json.field("underMinISR", health.isUnderMinimum)
         json.field("atMinISR", health.isAtMinimum)
+        json.array("incomplete") { json in for node in partition.incompleteReplicas { json.value(node) } }
         json.array("adding") { json in for node in move?.adding ?? [] { json.value(node) } }
         json.array("removing") { json in for node in move?.removing ?? [] { json.value(node) } }
         json.array("followers") { json in

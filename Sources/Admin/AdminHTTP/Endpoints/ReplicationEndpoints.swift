@@ -38,6 +38,7 @@ enum ReplicationEndpoints {
                 SchemaField("leader", .integer, "-1: none"),
                 SchemaField("replicas", .list(.count)),
                 SchemaField("isr", .list(.count)),
+                SchemaField("incompleteReplicas", .list(.count), "replicas that lack committed records"),
                 SchemaField("replicaStates", .list(.named("ReplicaState")), "in the order of the replicas"),
                 SchemaField("highWatermark", .orNull(.count), "null where it was not asked for"),
                 SchemaField("addingReplicas", .list(.count), "replicas that a reassignment adds"),
@@ -69,7 +70,9 @@ enum ReplicationEndpoints {
         let name: TopicPartition
         let image: MetadataResponse.MetadataResponsePartition
 
-        var isShort: Bool { image.inSyncReplicasNodes.count < image.replicaNodes.count }
+        var isShort: Bool {
+            image.inSyncReplicasNodes.count < image.replicaNodes.count || !image.incompleteReplicas.isEmpty
+        }
         var isOffline: Bool { image.leaderID < 0 }
 
         func state(of broker: Int32, adding: [Int32]) -> String {
@@ -157,6 +160,7 @@ enum ReplicationEndpoints {
         json.field("leader", place.image.leaderID)
         list("replicas", place.image.replicaNodes)
         list("isr", place.image.inSyncReplicasNodes)
+        list("incompleteReplicas", place.image.incompleteReplicas)
         json.field("highWatermark", details.ends[place.name])
         let move = details.moves[place.name]
         list("addingReplicas", move?.addingReplicas ?? [])

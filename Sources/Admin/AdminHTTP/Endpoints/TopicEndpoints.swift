@@ -70,6 +70,7 @@ enum TopicEndpoints {
                 SchemaField("leaderEpoch", .integer),
                 SchemaField("replicas", .list(.count)),
                 SchemaField("isr", .list(.count), "the replicas that are in sync"),
+                SchemaField("incompleteReplicas", .list(.count), "replicas that lack committed records"),
             ])
         ),
         (
@@ -100,9 +101,10 @@ enum TopicEndpoints {
     typealias Topic = MetadataResponse.MetadataResponseTopic
 
     private static func ask(_ names: [String]?, _ call: Call) throws(RequestRefusal) -> [Topic] {
-        let request = MetadataRequest(
+        var request = MetadataRequest(
             topics: names.map { $0.map { MetadataRequest.MetadataRequestTopic(name: $0) } },
             allowAutoTopicCreation: false)
+        request.unknownTaggedFields = [IncompleteQuestionField.make()]
         let response = try call.ask(request, version: 12)
         return response.topics
     }
@@ -170,6 +172,9 @@ enum TopicEndpoints {
         json.field("leaderEpoch", partition.leaderEpoch.rawValue)
         json.array("replicas") { json in for node in partition.replicaNodes { json.value(node) } }
         json.array("isr") { json in for node in partition.inSyncReplicasNodes { json.value(node) } }
+        json.array("incompleteReplicas") { json in
+            for node in partition.incompleteReplicas { json.value(node) }
+        }
     }
 
     /// The settings that a topic has of its own.

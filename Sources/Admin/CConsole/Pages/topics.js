@@ -259,7 +259,8 @@ function partitionsTab(view, content, name) {
                 { name: 'Leader', className: 'badge', cell: (partition) => partition.leader < 0 ? tag('offline', 'error')
                     : brokerLink(view, partition.leader) },
                 { name: 'Replicas', cell: (partition) => partition.replicas.map((id) => [
-                    partition.isr.includes(id) ? tag(id) : tag(`${id} out of sync`, 'warning'), ' ']) },
+                    partition.incompleteReplicas?.includes(id) ? tag(`${id} incomplete`, 'warning')
+                        : partition.isr.includes(id) ? tag(id) : tag(`${id} out of sync`, 'warning'), ' ']) },
                 { name: 'Offsets', isNumber: true, cell: (partition) => partition.logEndOffset == null ? '–'
                     : partition.logEndOffset === partition.logStartOffset ? 'empty'
                         : `${count(partition.logStartOffset)} to ${count(partition.logEndOffset - 1)}` },

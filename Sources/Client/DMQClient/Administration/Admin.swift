@@ -260,7 +260,11 @@ public struct Admin: Sendable {
             topics: names?.filter { !lookalikes.contains($0) }.map { .init(name: $0) },
             allowAutoTopicCreation: false)
         let versions = 4...MetadataRequest.versions.upperBound
-        return try await ask(request, to: choice, versions: versions) { response, broker in
+        let adapt: @Sendable (inout MetadataRequest, Int16) -> Void = { request, version in
+            // Earlier versions have no tagged fields.
+            request.unknownTaggedFields = version >= 9 ? [IncompleteQuestionField.make()] : []
+        }
+        return try await ask(request, to: choice, versions: versions, adapt: adapt) { response, broker in
             Dictionary(
                 response.topics.compactMap {
                     topic -> (String, Result<TopicDescription, ClientError>)? in

@@ -58,7 +58,8 @@ extension MetadataCache {
             PartitionDescription(
                 partition: known.partition, leader: hint.leader, leaderEpoch: hint.leaderEpoch,
                 replicas: known.replicas, inSyncReplicas: known.inSyncReplicas,
-                offlineReplicas: known.offlineReplicas), of: hint.partition.topic)
+                offlineReplicas: known.offlineReplicas, incompleteReplicas: known.incompleteReplicas),
+            of: hint.partition.topic)
         return true
     }
 }

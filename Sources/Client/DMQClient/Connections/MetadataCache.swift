@@ -13,6 +13,9 @@ public struct PartitionDescription: Hashable, Sendable {
     public let replicas: [Int32]
     public let inSyncReplicas: [Int32]
     public let offlineReplicas: [Int32]
+    /// The replicas that lack committed records, even if they are in sync. Only `Admin.describeTopics` asks
+    /// for them, and only dmq names them.
+    public let incompleteReplicas: [Int32]
 }
 
 /// A topic in the cluster's metadata.
@@ -302,7 +305,8 @@ extension TopicDescription {
             PartitionDescription(
                 partition: $0.partitionIndex, leader: $0.leaderID < 0 ? nil : $0.leaderID,
                 leaderEpoch: $0.leaderEpoch, replicas: $0.replicaNodes,
-                inSyncReplicas: $0.inSyncReplicasNodes, offlineReplicas: $0.offlineReplicas)
+                inSyncReplicas: $0.inSyncReplicasNodes, offlineReplicas: $0.offlineReplicas,
+                incompleteReplicas: $0.incompleteReplicas)
         }
     }
 

@@ -4,8 +4,8 @@ internal import KafkaProtocol
 public import RecordFormat
 
 /// A partition leader's request to change the in-sync replicas (KIP-497, KIP-841). The request has a second
-/// use while a partition has no leader: replicas that have restarted after a crash report where their logs
-/// end, so that the controller can elect the one with the longest log.
+/// use: any replica reports what it lacks, and where its log ends while the partition has no leader, so that
+/// the controller can elect the one with the longest log.
 public struct AlterPartition: ControllerCommand {
     /// The requested change of one partition.
     public struct Change: Hashable, Sendable {
@@ -17,10 +17,19 @@ public struct AlterPartition: ControllerCommand {
         /// unknown.
         public var inSyncReplicas: [Int32: Int64?]
         public var leaderRecoveryState: LeaderRecoveryState
-        /// The log end of a crashed replica. If this is set, `inSyncReplicas` is ignored.
+        /// The log end of the sender's replica. If this is set, `inSyncReplicas` is ignored.
         public var report: LogEndReport?
         /// The in-sync replica that is to lead instead, because the leader's log is damaged.
         public var successor: Int32?
+        /// What the sender's replica lacks. If this is set, `inSyncReplicas` is ignored.
+        public var shortfall: Shortfall?
+
+        var isReport: Bool { report != nil || shortfall != nil }
+
+        /// Whether no leader has been elected since the sender read the end of its log.
+        func isEndCurrent(in partition: PartitionImage) -> Bool {
+            partition.leader == PartitionImage.noLeader && leaderEpoch == partition.leaderEpoch
+        }
 
         public init(
             topicID: TopicID, partition: Int32, leaderEpoch: LeaderEpoch, partitionEpoch: Int32,
@@ -117,7 +126,7 @@ public struct AlterPartition: ControllerCommand {
                 // The requesting broker may no longer be the leader: its change can complete a reassignment,
                 // or let another replica take over during a controlled shutdown.
                 result =
-                    after.leader == brokerID || change.report != nil
+                    after.leader == brokerID || change.isReport
                     ? .success(AlteredPartition(after))
                     : .failure(
                         CommandRefusal(.newLeaderElected, "broker \(after.leader) leads it from now on"))
@@ -148,8 +157,12 @@ public struct AlterPartition: ControllerCommand {
         _ change: Change, _ partition: PartitionImage, _ rules: ReplicationRules.Topic, _ image: MetadataImage
     ) -> PartitionTransition {
         var transition = PartitionTransition(partition, change.topicID, change.partition, rules, image)
-        if let report = change.report {
-            transition.reported = (brokerID, report)
+        transition.keepsLeader = true
+        if change.isReport {
+            if let report = change.report, change.isEndCurrent(in: partition) {
+                transition.reported = (brokerID, report)
+            }
+            transition.reportedShortfall = change.shortfall.map { (brokerID, $0) }
             return transition
         }
         var inSync = partition.replicas.filter { change.inSyncReplicas.keys.contains($0) }
@@ -158,7 +171,6 @@ public struct AlterPartition: ControllerCommand {
         if inSync.count > 1, !image.canLead(brokerID, partition) { inSync.removeAll { $0 == brokerID } }
         transition.inSyncReplicas = inSync
         transition.recoveryState = change.leaderRecoveryState
-        transition.keepsLeader = true
         transition.successor = change.successor
         return transition
     }
@@ -168,12 +180,12 @@ public struct AlterPartition: ControllerCommand {
     private func check(
         _ change: Change, _ partition: PartitionImage, _ image: MetadataImage
     ) throws(CommandRefusal) {
-        if change.report != nil {
-            // A crashed replica is reporting its log end. Do not check the partition epoch, because each
-            // report of another crashed replica increases it.
-            if partition.leader == PartitionImage.noLeader, change.leaderEpoch == partition.leaderEpoch {
-                return
+        if change.isReport {
+            guard partition.replicas.contains(brokerID) else {
+                throw CommandRefusal(.notLeaderOrFollower, "broker \(brokerID) has no replica of it")
             }
+            // Do not check the partition epoch, because each report of another replica increases it.
+            if change.shortfall != nil || change.isEndCurrent(in: partition) { return }
             throw CommandRefusal(.fencedLeaderEpoch, "a leader was elected since the end of the log was read")
         }
         try checkEpochs(change, partition)
@@ -211,7 +223,7 @@ public struct AlterPartition: ControllerCommand {
     private func checkDemotions(
         _ change: Change, _ partition: PartitionImage, _ rules: ReplicationRules.Topic, _ image: MetadataImage
     ) throws(CommandRefusal) {
-        if change.report != nil { return }
+        if change.isReport { return }
         let barred = image.barredReplicas(of: partition, minimum: rules.minimumInSyncReplicas)
         if let id = barred.first(where: change.inSyncReplicas.keys.contains) {
             throw CommandRefusal(.ineligibleReplica, "broker \(id) is demoted")

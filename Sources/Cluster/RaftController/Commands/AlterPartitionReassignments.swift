@@ -3,7 +3,7 @@ internal import KafkaProtocol
 public import RecordFormat
 
 /// Starts or cancels partition reassignments (KIP-455), each partition independently. A reassignment begins
-/// immediately and ends when all target replicas are in sync.
+/// immediately and ends when all target replicas are in sync and complete.
 public struct AlterPartitionReassignments: ControllerCommand {
     /// The target replicas of one partition.
     public struct Target: Hashable, Sendable {
@@ -93,8 +93,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
         }
         var transition = PartitionTransition(
             partition, topicID, target.partition.partition, rules, image)
-        transition.reassignment = Reassignment(
-            partition, to: replicas, minimumInSync: rules.minimumInSyncReplicas)
+        transition.reassign(to: replicas)
         transition.keepsLeader = true
         // Also where the replicas stay the same: the user wants them there.
         let placement = Placement(
@@ -103,7 +102,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
         var record =
             transition.record()
             ?? PartitionChangeRecord(partitionID: target.partition.partition, topicID: topicID)
-        record.unknownTaggedFields.append(placement.field)
+        placement.write(to: &record)
         return record
     }
 

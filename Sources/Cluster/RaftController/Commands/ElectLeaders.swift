@@ -88,7 +88,9 @@ public struct ElectLeaders: ControllerCommand {
         throw type == .preferred
             ? CommandRefusal(
                 .preferredLeaderNotAvailable,
-                "the preferred replica, \(preferred), is not in sync, or its broker is not active or demoted")
+                "the preferred replica, \(preferred), "
+                    + (image.completeness(of: partition).isComplete(preferred)
+                        ? "is not in sync, or its broker is not active or demoted" : "is incomplete"))
             : CommandRefusal(
                 .eligibleLeadersNotAvailable, "none of its replicas, \(partition.replicas), is active")
     }

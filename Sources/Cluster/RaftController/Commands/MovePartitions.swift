@@ -71,8 +71,7 @@ public struct MovePartitions: ControllerCommand {
 
         let own = rules[step.partition.topic]
         var transition = PartitionTransition(partition, topicID, step.partition.partition, own, image)
-        transition.reassignment = Reassignment(
-            partition, to: step.replicas, minimumInSync: own.minimumInSyncReplicas)
+        transition.reassign(to: step.replicas)
         transition.keepsLeader = true
         let isElection = Set(step.replicas) == Set(partition.replicas)
         if isElection { transition.election = .preferred }
@@ -87,7 +86,7 @@ public struct MovePartitions: ControllerCommand {
         }
         if Reassignment(of: after).isUnderWay {
             let placement = Placement(isByHand: partition.placement.isByHand, moveReason: step.reason)
-            record.unknownTaggedFields.append(placement.field)
+            placement.write(to: &record)
         }
         return record
     }
@@ -146,8 +145,7 @@ public struct RevertMoves: ControllerCommand {
             }
             let own = rules[place.topic]
             var transition = PartitionTransition(partition, topicID, place.partition, own, image)
-            transition.reassignment = Reassignment(
-                partition, to: Self.earlierReplicas(partition), minimumInSync: own.minimumInSyncReplicas)
+            transition.reassign(to: Self.earlierReplicas(partition))
             transition.keepsLeader = true
             guard let record = transition.record() else { continue }
             records.append(.partitionChange(record))

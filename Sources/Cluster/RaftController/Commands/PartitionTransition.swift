@@ -1,4 +1,5 @@
-public import ClusterMetadata
+internal import Base
+internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
@@ -20,6 +21,8 @@ internal import RecordFormat
 ///
 /// Rules 1, 2 and 5 consider only replicas in the best `ReplicaCondition`, so a demoted replica leads only
 /// if no better one can. It also leaves the ISR if enough better ones remain.
+/// Likewise an incomplete replica leads only if no complete one works. If a replica of rules 1 to 4 may have
+/// lost its last records, it is passed over, and `FullComparison` replaces rules 3 and 4.
 struct PartitionTransition {
     enum Election {
         /// Keeps the current leader if it can still lead.
@@ -48,7 +51,9 @@ struct PartitionTransition {
     private let rules: ReplicationRules.Topic
     private let image: MetadataImage
 
-    var reassignment: Reassignment
+    private var reassignment: Reassignment
+    /// Includes the event once `record` has begun.
+    private var completeness: Completeness
     /// The proposed in-sync replicas. Nodes that are no longer replicas of the partition are ignored.
     var inSyncReplicas: [Int32]
     var election: Election
@@ -60,8 +65,10 @@ struct PartitionTransition {
     var loss: Loss?
     /// The replica to which the leader wants to hand over. Ignored if it cannot lead.
     var successor: Int32?
-    /// The log end that a crashed replica has just reported.
+    /// The log end that a replica has just reported.
     var reported: (replica: Int32, report: LogEndReport)?
+    /// What a replica has just reported to lack; empty after a repair.
+    var reportedShortfall: (replica: Int32, shortfall: Shortfall)?
     /// The new log directory of one replica.
     var newDirectory: (replica: Int32, directory: DirectoryID)?
     /// Whether a leader in controlled shutdown stays leader and in sync if no other replica can take over.
@@ -86,13 +93,20 @@ struct PartitionTransition {
         self.rules = rules
         self.image = image
         reassignment = Reassignment(of: partition)
+        completeness = image.completeness(of: partition)
         inSyncReplicas = partition.inSyncReplicas
         election = rules.allowsUncleanLeaders ? .unclean : .online
         recoveryState = partition.leaderRecoveryState
     }
 
-    /// The replicas that have all committed records: the in-sync replicas and the eligible leaders.
-    private struct CompleteReplicas {
+    /// Begins a reassignment to `target`, which replaces any that is in progress.
+    mutating func reassign(to target: [Int32]) {
+        reassignment = Reassignment(
+            partition, to: target, minimumInSync: rules.minimumInSyncReplicas, completeness)
+    }
+
+    /// The replicas that have received all committed records: the in-sync replicas and the eligible leaders.
+    private struct CurrentReplicas {
         var inSync: [Int32]
         var eligible: [Int32]
 
@@ -113,21 +127,60 @@ struct PartitionTransition {
 
     /// The record of the change; nil when nothing changes.
     func record() -> PartitionChangeRecord? {
-        // Only active replicas can complete a reassignment: an inactive broker may have lost its records.
-        var next = reassignment.completed(inSync: inSyncReplicas.filter(isActive))
-        var complete = completeReplicas(
-            next, inSync: withoutDemoted(next.replicas.filter(inSyncReplicas.contains), next))
-        let choice = choose(next, complete)
-        if choice.isKept {
-            let inSync = next.replicas.filter { complete.inSync.contains($0) || $0 == choice.leader }
-            complete = completeReplicas(next, inSync: inSync)
-        } else if choice.isUnclean {
-            complete = CompleteReplicas(inSync: [choice.leader], eligible: [])
-        } else if choice.leader != PartitionImage.noLeader, complete.inSync.isEmpty {
-            next = reassignment.completed(inSync: [choice.leader])
-            complete = completeReplicas(next, inSync: [choice.leader])
+        var transition = self
+        transition.updateCompleteness()
+        return transition.decide()
+    }
+
+    private var hadLeader: Bool { partition.leader != PartitionImage.noLeader }
+
+    private mutating func updateCompleteness() {
+        completeness = Completeness(of: partition, image.brokers, arriving: arriving)
+        if let (id, shortfall) = reportedShortfall, let broker = image.brokers[id] {
+            completeness.note(shortfall, of: broker)
         }
-        return record(next, complete, choice)
+        if let (id, report) = reported, let broker = image.brokers[id] {
+            completeness.note(report.logEnd, of: broker)
+        }
+        if hadLeader { completeness.noteCaughtUp(inSyncReplicas) }
+    }
+
+    private func decide() -> PartitionChangeRecord? {
+        // Only active replicas can complete a reassignment: an inactive broker may have lost its records.
+        var next = reassignment.completed(inSync: inSyncReplicas.filter(isActive), completeness)
+        var current = currentReplicas(
+            next, inSync: withoutDemoted(next.replicas.filter(inSyncReplicas.contains), next))
+        let choice = choose(next, current)
+        if choice.isKept {
+            let inSync = next.replicas.filter { current.inSync.contains($0) || $0 == choice.leader }
+            current = currentReplicas(next, inSync: inSync)
+        } else if choice.isUnclean {
+            current = CurrentReplicas(inSync: [choice.leader], eligible: [])
+        } else if choice.leader != PartitionImage.noLeader, current.inSync.isEmpty {
+            next = reassignment.completed(inSync: [choice.leader], completeness)
+            current = currentReplicas(next, inSync: [choice.leader])
+        }
+        checkInvariants(next, current, leader: choice.leader)
+        return record(next, current, choice)
+    }
+
+    /// These hold whatever state another controller has left, and whatever a broker has asked for.
+    private func checkInvariants(_ next: Reassignment, _ current: CurrentReplicas, leader: Int32) {
+        var name: String { "partition \(number) of \(topicID)" }
+        invariant(
+            current.inSync.allSatisfy(next.replicas.contains)
+                && current.eligible.allSatisfy(next.replicas.contains),
+            "\(name): \(current) are among the replicas \(next.replicas)")
+        invariant(
+            !current.eligible.contains(where: current.inSync.contains),
+            "\(name): no replica is both in sync and eligible in \(current)")
+        invariant(
+            partition.replicas.allSatisfy(next.replicas.contains)
+                || next.replicas.contains(where: completeness.isComplete),
+            "\(name): a replica is removed only if a complete one stays")
+        if leader == PartitionImage.noLeader { return }
+        invariant(current.inSync.contains(leader), "\(name): leader \(leader) is in sync")
+        invariant(leader == partition.leader || isActive(leader), "\(name): new leader \(leader) is active")
     }
 
     private func isActive(_ replica: Int32) -> Bool {
@@ -141,8 +194,14 @@ struct PartitionTransition {
             of: replica, in: isMoved ? newDirectory?.directory : partition.directory(of: replica))
     }
 
-    /// Those of the replicas that are in the best condition, in their order.
-    private func fittest(_ replicas: [Int32]) -> [Int32] {
+    /// Whether a replica has its records and can serve them, however slowly.
+    private func servesAll(_ replica: Int32) -> Bool {
+        completeness.isComplete(replica) && condition(replica) <= .slow
+    }
+
+    /// Those of the replicas that are best suited to lead, in their order.
+    private func fittest(_ all: [Int32]) -> [Int32] {
+        let replicas = all.contains(where: servesAll) ? all.filter(servesAll) : all
         let best = replicas.lazy.map(condition).min()
         return replicas.filter { condition($0) == best }
     }
@@ -156,8 +215,9 @@ struct PartitionTransition {
         guard inSync.contains(where: { condition($0) > .onProbation }) else { return inSync }
         // No follower can catch up with such a leader. An eligible one takes over, as if it were fenced.
         if inSync.count == 1, condition(inSync[0]) >= .hanging, hasFitEligibleLeader(next) { return [] }
-        let kept = ReplicaCondition.keptInSync(
+        var kept = ReplicaCondition.keptInSync(
             inSync.filter(isActive), minimum: rules.minimumInSyncReplicas, condition)
+        if !kept.contains(where: servesAll) { kept += inSync.filter(servesAll) }
         return inSync.filter { kept.contains($0) || !isActive($0) }
     }
 
@@ -165,29 +225,29 @@ struct PartitionTransition {
         guard rules.tracksEligibleLeaders, !forgetsEligibleLeaders, loss == nil else { return false }
         return partition.eligibleLeaders.contains { replica in
             next.replicas.contains(replica) && isActive(replica) && condition(replica) <= .resting
-                && !inSyncReplicas.contains(replica)
+                && !inSyncReplicas.contains(replica) && !completeness.hasLostEnd(replica)
                 && !partition.crashedReplicas.contains { $0.nodeID == replica }
         }
     }
 
-    private func completeReplicas(_ next: Reassignment, inSync: [Int32]) -> CompleteReplicas {
+    private func currentReplicas(_ next: Reassignment, inSync: [Int32]) -> CurrentReplicas {
         let minimum = minimumInSync(next)
         if rules.tracksEligibleLeaders, inSync.count >= minimum {
-            return CompleteReplicas(inSync: inSync, eligible: [])
+            return CurrentReplicas(inSync: inSync, eligible: [])
         }
         if !rules.tracksEligibleLeaders, !inSync.isEmpty {
-            return CompleteReplicas(inSync: inSync, eligible: [])
+            return CurrentReplicas(inSync: inSync, eligible: [])
         }
         let eligible = forgetsEligibleLeaders ? [] : partition.eligibleLeaders
         let others = next.replicas.filter { replica in
             !inSync.contains(replica) && !hasLost(replica)
                 && (partition.inSyncReplicas.contains(replica) || eligible.contains(replica))
         }
-        if rules.tracksEligibleLeaders { return CompleteReplicas(inSync: inSync, eligible: others) }
+        if rules.tracksEligibleLeaders { return CurrentReplicas(inSync: inSync, eligible: others) }
         // Eligible leader replicas are disabled, so the in-sync replicas must not become empty: keep the last
         // ones. If there are none, keep any eligible leaders from before the feature was disabled.
         let last = others.filter(partition.inSyncReplicas.contains)
-        return CompleteReplicas(inSync: last, eligible: last.isEmpty ? others : [])
+        return CurrentReplicas(inSync: last, eligible: last.isEmpty ? others : [])
     }
 
     /// Whether `loss` means that `replica` may lack records that other replicas have. Never true for a
@@ -208,10 +268,12 @@ struct PartitionTransition {
         }
     }
 
-    private func choose(_ next: Reassignment, _ complete: CompleteReplicas) -> Choice {
-        let crashed = LogComparison(replicas: complete.inSync.isEmpty ? crashedReplicas(complete) : [])
+    private func choose(_ next: Reassignment, _ current: CurrentReplicas) -> Choice {
+        let crashed = LogComparison(replicas: current.inSync.isEmpty ? crashedReplicas(current) : [])
+        let doubted = doubtedReplicas(current)
         func isCandidate(_ replica: Int32) -> Bool {
-            complete.mayLead(replica) && isActive(replica) && !crashed.includes(replica)
+            current.mayLead(replica) && isActive(replica) && !crashed.includes(replica)
+                && !doubted.contains(replica)
         }
         let present = partition.leader
         let candidates = fittest(next.replicas.filter(isCandidate))
@@ -221,7 +283,9 @@ struct PartitionTransition {
         if let successor, candidates.contains(successor) { return Choice(leader: successor) }
         // When all brokers have had faults, the last to fail or the first to recover must not lead
         // everything.
-        if isCandidate(present), next.replicas.contains(present), condition(present) > .healthy {
+        if isCandidate(present), next.replicas.contains(present), condition(present) > .healthy,
+            completeness.isComplete(present)
+        {
             if spreadsLeaders, condition(present) <= .slow, let first = next.replicas.first,
                 candidates.contains(first)
             {
@@ -234,23 +298,66 @@ struct PartitionTransition {
         if keepsLeader, next.replicas.contains(present), partition.inSyncReplicas.contains(present) {
             return Choice(leader: present, isKept: true)
         }
-        let waits = complete.eligible.count > 1 && election != .unclean && reported?.report.isOverdue != true
+        if !doubted.isEmpty { return chooseInDoubt(next, current) }
+        let waits = current.eligible.count > 1 && election != .unclean && reported?.report.isOverdue != true
         if let longest = waits ? crashed.winner(isActive) : crashed.bestActive(isActive) {
             return Choice(leader: longest)
         }
-        if complete.inSync.isEmpty, complete.eligible.isEmpty, let last = lastLeader,
+        if current.inSync.isEmpty, current.eligible.isEmpty, let last = lastLeader,
             next.replicas.contains(last), isActive(last)
         {
             return Choice(leader: last, isUnclean: true)
         }
-        if election == .unclean, let any = fittest(next.replicas.filter(isActive)).first {
-            return Choice(leader: any, isUnclean: true)
-        }
-        return Choice()
+        return election == .unclean ? chooseAny(next, current) : Choice()
     }
 
-    private func crashedReplicas(_ complete: CompleteReplicas) -> [CrashedReplica] {
-        complete.eligible.compactMap { replica in
+    /// An unclean election. Holes can be filled and a cut cannot, so what is known about the ends of the logs
+    /// counts for more than completeness.
+    private func chooseAny(_ next: Reassignment, _ current: CurrentReplicas) -> Choice {
+        var replicas = next.replicas.filter(isActive)
+        func prefer(_ isBetter: (Int32) -> Bool) {
+            if replicas.contains(where: isBetter) { replicas = replicas.filter(isBetter) }
+        }
+        if !completeness.incompleteReplicas.isEmpty {
+            prefer { !completeness.hasLostEnd($0) }
+            prefer(electable(current).contains)
+            prefer { !next.adding.contains($0) }
+        }
+        return fittest(replicas).first.map { Choice(leader: $0, isUnclean: true) } ?? Choice()
+    }
+
+    private func electable(_ current: CurrentReplicas) -> [Int32] {
+        PartitionImage.electable(
+            inSync: current.inSync, eligible: current.eligible, lastLeaders: lastLeader.map { [$0] } ?? [])
+    }
+
+    private func doubtedReplicas(_ current: CurrentReplicas) -> [Int32] {
+        // Replicas that were in sync with a leader until now end where it does.
+        if completeness.reports.isEmpty || hadLeader && !current.inSync.isEmpty { return [] }
+        return completeness.doubted(
+            among: electable(current), eligible: current.eligible, crashed: crashedReplicas(current))
+    }
+
+    private func chooseInDoubt(_ next: Reassignment, _ current: CurrentReplicas) -> Choice {
+        let (electable, crashed) = (electable(current), crashedReplicas(current))
+        let entries = next.replicas
+            .filter { electable.contains($0) || image.brokers[$0]?.hasDirectory(of: partition) == true }
+            .map { id in
+                FullComparison.Entry(
+                    nodeID: id, logEnd: completeness[id]?.logEnd ?? crashed.first { $0.nodeID == id }?.logEnd,
+                    isElectable: electable.contains(id), isActive: isActive(id))
+            }
+        let isOverdue = election == .unclean || reported?.report.isOverdue == true
+        if let winner = FullComparison(entries: entries, completeness: completeness).winner(
+            isOverdue: isOverdue)
+        {
+            return Choice(leader: winner, isUnclean: !current.mayLead(winner))
+        }
+        return election == .unclean ? chooseAny(next, current) : Choice()
+    }
+
+    private func crashedReplicas(_ current: CurrentReplicas) -> [CrashedReplica] {
+        current.eligible.compactMap { replica in
             if loss == .unsyncedRecords(replica) { return CrashedReplica(nodeID: replica) }
             var known = partition.crashedReplicas.first { $0.nodeID == replica }
             if let reported, reported.replica == replica { known?.logEnd = reported.report.logEnd }
@@ -277,19 +384,19 @@ struct PartitionTransition {
     // MARK: The record
 
     private func record(
-        _ next: Reassignment, _ complete: CompleteReplicas, _ choice: Choice
+        _ next: Reassignment, _ current: CurrentReplicas, _ choice: Choice
     ) -> PartitionChangeRecord? {
         let unchanged = PartitionChangeRecord(partitionID: number, topicID: topicID)
         var record = unchanged
         noteReplicas(next, choice, in: &record)
-        if !Self.isSame(complete.inSync, partition.inSyncReplicas) { record.inSyncReplicas = complete.inSync }
-        if !Self.isSame(complete.eligible, partition.eligibleLeaders) {
-            record.eligibleLeaderReplicas = complete.eligible
+        if !Self.isSame(current.inSync, partition.inSyncReplicas) { record.inSyncReplicas = current.inSync }
+        if !Self.isSame(current.eligible, partition.eligibleLeaders) {
+            record.eligibleLeaderReplicas = current.eligible
         }
         let hasLeader = choice.leader != PartitionImage.noLeader
         // Once there is a leader, forget the log ends that crashed replicas have reported: their logs will
         // change.
-        let crashed = crashedReplicas(complete).map { hasLeader ? CrashedReplica(nodeID: $0.nodeID) : $0 }
+        let crashed = crashedReplicas(current).map { hasLeader ? CrashedReplica(nodeID: $0.nodeID) : $0 }
         if crashed != partition.crashedReplicas {
             record.unknownTaggedFields = [CrashedReplicasField.make(crashed)]
         }
@@ -306,6 +413,16 @@ struct PartitionTransition {
         // replica.
         let state = choice.isUnclean && next.replicas.count > 1 ? .recovering : recoveryState
         if state != partition.leaderRecoveryState { record.leaderRecoveryState = state.rawValue }
+        var known = completeness
+        if hasLeader { known.noteCaughtUp(current.inSync) }
+        let reports = known.reportsToStore(
+            of: next.replicas, keepsEnds: !hasLeader && !doubtedReplicas(current).isEmpty)
+        // A report is written even if it is no news here. Its sender's metadata say something else, which
+        // happens after a snapshot by an earlier release.
+        if reports != partition.reports || reportedShortfall != nil || record != unchanged && !reports.isEmpty
+        {
+            record.unknownTaggedFields.append(ReplicaReportsField.make(reports))
+        }
         return record == unchanged ? nil : record
     }
 
@@ -343,28 +460,4 @@ struct PartitionTransition {
     private static func isSame(_ left: [Int32], _ right: [Int32]) -> Bool {
         left.count == right.count && left.allSatisfy(right.contains)
     }
-}
-
-extension MetadataImage {
-    /// Whether a broker may lead a partition or be in sync: it is active, and the log directory of its
-    /// replica is online.
-    func canLead(_ brokerID: Int32, _ partition: PartitionImage) -> Bool {
-        guard let broker = brokers[brokerID], broker.isActive else { return false }
-        return broker.hasDirectory(of: partition)
-    }
-}
-
-extension BrokerImage {
-    /// Whether the log directory of this broker's replica of `partition` is online. True if unknown.
-    public func hasDirectory(of partition: PartitionImage) -> Bool {
-        let directory = partition.directory(of: id) ?? .unassigned
-        // Brokers of old versions register no directories.
-        return directory.isUnspecified || directories.isEmpty || directories.contains(directory)
-    }
-}
-
-extension DirectoryID {
-    /// Whether this ID is a placeholder for an unknown directory. Kafka has two: one for new replicas, and
-    /// one for replicas from before directories were tracked.
-    var isUnspecified: Bool { isReserved && self != .lost }
 }

@@ -43,6 +43,9 @@ public struct RegisterBroker: ControllerCommand {
     public var directories: [DirectoryID]
     /// Whether the broker runs in the controller's process, and so is unfenced without a heartbeat.
     public var isAlive: Bool
+    /// Whether such a broker waits for a heartbeat all the same.
+    private var staysFenced = false
+    private var isActiveAtOnce: Bool { isAlive && !staysFenced }
     /// Whether the broker's last process shut down cleanly, so that it has lost no records.
     public var wasShutDownCleanly: Bool
     /// The epoch that the broker had when it last shut down cleanly, read from its log directories (KIP-966);
@@ -69,6 +72,19 @@ public struct RegisterBroker: ControllerCommand {
         self.directories = directories
         self.isAlive = isAlive
         self.wasShutDownCleanly = wasShutDownCleanly
+    }
+
+    /// The registration of the only voter's broker, which precedes the recovery of its logs. If it shares a
+    /// partition with another broker, it stays fenced until it has reported what its replicas lack.
+    func beforeRecovery(in image: MetadataImage) -> RegisterBroker {
+        var command = self
+        command.staysFenced = image.topics.all.contains { topic in
+            topic.partitions.contains { partition in
+                partition.replicas.contains(brokerID)
+                    && partition.replicas.contains { $0 != brokerID && image.brokers[$0] != nil }
+            }
+        }
+        return command
     }
 
     public func decide(
@@ -112,8 +128,9 @@ public struct RegisterBroker: ControllerCommand {
                     name: $0.key, minSupportedVersion: $0.value.lowerBound,
                     maxSupportedVersion: $0.value.upperBound)
             },
-            rack: rack, fenced: !isAlive, logDirs: image.metadataVersion.hasDirectories ? directories : [])
-        if let known, !isAlive {
+            rack: rack, fenced: !isActiveAtOnce,
+            logDirs: image.metadataVersion.hasDirectories ? directories : [])
+        if let known, !isActiveAtOnce {
             record.unknownTaggedFields = [LastUnfencedEpochField.make(known.lastUnfencedEpoch)]
         }
         return context.decision(Registration(epoch: epoch), changes, last: .registerBroker(record))
@@ -185,7 +202,7 @@ public struct RegisterBroker: ControllerCommand {
             let directory = transition.partition.directory(of: id) ?? .unassigned
             // A replica cannot lead while its log directory is missing. It can again after the broker has
             // reported another directory for it.
-            let isHere = isAlive && !isMissing(directory)
+            let isHere = isActiveAtOnce && !isMissing(directory)
             if isHere { transition.arriving = id } else { transition.departing = id }
             if !isHere || !isClean { transition.inSyncReplicas.removeAll { $0 == id } }
             if !isClean { transition.loss = hasSynced ? .unsyncedRecords(id) : .lastRecords(id) }

@@ -317,6 +317,36 @@ public enum HistorySinceField {
     }
 }
 
+/// In `MetadataRequest`: Asks for the incomplete replicas of each partition.
+public enum IncompleteQuestionField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `MetadataResponse.MetadataResponsePartition`: The replicas that lack committed records.
+public enum IncompleteReplicasField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `BrokerRegistrationRequest`: The latest epoch of this broker that the process knows of, or -1.
 public enum KnownEpochField {
     public static let tag: UInt32 = 10002
@@ -692,6 +722,22 @@ public enum RemoteStorageField {
     }
 }
 
+/// In `PartitionChangeRecord`: Replaces what brokers have reported about their logs.
+/// In `PartitionRecord`: What brokers have reported about their logs.
+public enum ReplicaReportsField {
+    public static let tag: UInt32 = 10002
+
+    /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
+    public static func make(bytes: [UInt8]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: bytes)
+    }
+
+    /// Nil without the field.
+    public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
+        fields.bytes(tag: tag)
+    }
+}
+
 /// In `ListOffsetsResponse.ListOffsetsPartitionResponse`: For the replica ID -2: the size of the log and
 /// what retention deletes next, see `RetentionReport`.
 public enum RetentionReportField {
@@ -743,6 +789,21 @@ public enum SenderDeposedField {
     /// Whether the field is present.
     public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
         fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `AlterPartitionRequest.PartitionData`: What the sender's replica lacks, see `Shortfall`.
+public enum ShortfallField {
+    public static let tag: UInt32 = 10002
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
     }
 }
 

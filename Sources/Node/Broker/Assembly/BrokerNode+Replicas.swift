@@ -1,3 +1,4 @@
+internal import Base
 internal import ClusterMetadata
 public import ClusterRules
 internal import RaftController
@@ -17,13 +18,16 @@ extension BrokerNode {
         var facts = Readiness.Facts(
             hasQuorum: view.hasQuorum,
             isFenced: configuration.roles.contains(.broker) && broker?.isActive != true)
+        // The lanes are asked, because a controller of an earlier release stores no reports.
+        let repairs = Set(lanes.all.flatMap { lane in lane.logsBeingFilled.withLock { $0 } })
         for topic in image.topics.sortedByName {
             for (number, partition) in topic.partitions.enumerated() where partition.replicas.contains(id) {
+                let place = TopicPartition(topic: topic.name, partition: Int32(number))
                 facts.add(
-                    TopicPartition(topic: topic.name, partition: Int32(number)),
-                    hasLeader: partition.leader >= 0, isInSync: partition.inSyncReplicas.contains(id),
+                    place, hasLeader: partition.leader >= 0, isInSync: partition.inSyncReplicas.contains(id),
                     isAdding: partition.addingReplicas.contains(id),
-                    hasDirectory: broker?.hasDirectory(of: partition) ?? true)
+                    hasDirectory: broker?.hasDirectory(of: partition) ?? true,
+                    isRepairing: repairs.contains(place) && partition.replicas.count > 1)
             }
         }
         return facts
@@ -43,6 +47,7 @@ extension BrokerNode {
             for (number, partition) in topic.partitions.enumerated() {
                 survey.count(partition.replicas)
                 let place = TopicPartition(topic: topic.name, partition: Int32(number))
+                survey.addIncomplete(image.completeness(of: partition).incompleteReplicas, of: place)
                 if partition.leader >= 0 {
                     survey.addLed(
                         place, partition.health(minimum: minimum), replicas: partition.replicas,

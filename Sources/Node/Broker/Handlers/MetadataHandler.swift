@@ -234,14 +234,23 @@ enum MetadataHandler {
         _ topic: TopicImage, _ request: MetadataRequest, _ context: RequestContext
     ) -> MetadataResponse.MetadataResponseTopic {
         let brokers = context.core.metadata.brokers
+        // Only on request, because some clients fail on tagged fields that they do not know.
+        let namesIncomplete = IncompleteQuestionField.isPresent(in: request.unknownTaggedFields)
         let partitions = topic.partitions.enumerated().map { number, partition in
             let leader = context.core.advertisedLeader(of: partition)
-            return MetadataResponse.MetadataResponsePartition(
+            var described = MetadataResponse.MetadataResponsePartition(
                 errorCode: leader < 0 ? .leaderNotAvailable : .none,
                 partitionIndex: Int32(number), leaderID: leader,
                 leaderEpoch: partition.leaderEpoch, replicaNodes: partition.replicas,
                 inSyncReplicasNodes: partition.inSyncReplicas,
                 offlineReplicas: partition.replicas.filter { brokers[$0]?.isFenced ?? true })
+            if namesIncomplete, !partition.reports.isEmpty {
+                let incomplete = context.core.metadata.completeness(of: partition).incompleteReplicas
+                described.unknownTaggedFields = [
+                    IncompleteReplicasField.make(numbers: incomplete.map { Int64($0) })
+                ]
+            }
+            return described
         }
         return MetadataResponse.MetadataResponseTopic(
             name: topic.name, topicID: topic.id, isInternal: InternalTopics.contains(topic.name),

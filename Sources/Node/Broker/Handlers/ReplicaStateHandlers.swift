@@ -33,6 +33,9 @@ enum ReplicaStateHandlers {
                 change.report = LogEndField.read(partition.unknownTaggedFields)
                 change.successor = SuccessorField.read(partition.unknownTaggedFields).flatMap(
                     Int32.init(exactly:))
+                change.shortfall = ShortfallField.read(partition.unknownTaggedFields).map {
+                    Shortfall(rawValue: UInt8(truncatingIfNeeded: $0)).intersection([.holes, .lostEnd])
+                }
                 return change
             }
         }

@@ -184,6 +184,9 @@ extension AlterPartition: BrokerCommand {
                         if let successor = change.successor {
                             data.unknownTaggedFields.append(SuccessorField.make(Int64(successor)))
                         }
+                        if let shortfall = change.shortfall {
+                            data.unknownTaggedFields.append(ShortfallField.make(Int64(shortfall.rawValue)))
+                        }
                         return data
                     })
             })

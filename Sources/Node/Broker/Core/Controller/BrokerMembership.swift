@@ -64,10 +64,11 @@ final class BrokerMembership {
         register()
     }
 
-    /// This node's own controller has registered the broker, and there are no other nodes yet.
+    /// This node's own controller has registered the broker, before it has heard of any other node.
     func wasRegistered(_ registration: RegisterBroker, epoch: Int64) {
         self.registration = registration
         self.epoch = epoch
+        if client.image.brokers[core.nodeID]?.isFenced == true { state = .recovering }
         // A single node writes its epoch down too: another one may join before it starts again. Nothing is
         // served yet, so the lane may wait.
         core.logs.store.noteRegistration(brokerEpoch: epoch)
@@ -124,7 +125,7 @@ final class BrokerMembership {
         done?(client.image)
     }
 
-    /// The logs are recovered, and requests are answered.
+    /// The logs are recovered, the controller knows what they lack, and requests are answered.
     func serve() {
         guard state == .recovering else { return }
         state = .serving

@@ -1,3 +1,4 @@
+internal import ClusterMetadata
 internal import RecordFormat
 internal import Replication
 
@@ -24,7 +25,9 @@ struct ConsumerPlace: Sendable {
         else {
             return nil
         }
+        let completeness = core.image(of: leader.partition).map { core.metadata.completeness(of: $0) }
         return ReplicaSelector.nearest(
-            to: rack, from: fetchOffset, leader.followerStatus(now: core.monotonicTime), rackOf: rackOf)
+            to: rack, from: fetchOffset, leader.followerStatus(now: core.monotonicTime),
+            rackOf: { completeness?.isComplete($0) == false ? nil : rackOf($0) })
     }
 }

@@ -45,6 +45,8 @@ final class BrokerLane: @unchecked Sendable {
     let nodeRefusals: BoundedLog
     private(set) lazy var roles = ReplicaRoles(self)
     let mover: ReplicaMover
+    /// The logs that lack records, unless their repair keeps failing. For any thread.
+    let logsBeingFilled = Locked<Set<TopicPartition>>([])
     let producerIDs: ProducerIDs
     let handover: Handover
     /// Does not change once the lanes run, so any thread may read it.

@@ -8,7 +8,7 @@ internal import Replication
 final class ReplicaRoles {
     private unowned let broker: BrokerLane
     private let core: LaneCore
-    private let logEnds: LogEndReporter
+    let reporter: ReplicaReporter
     private let flusher: LogFlusher
     /// The demotions that the replicas know of, by node ID.
     private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
@@ -19,7 +19,7 @@ final class ReplicaRoles {
         self.broker = broker
         core = broker.core
         flusher = LogFlusher(core.lane, core.logs)
-        logEnds = LogEndReporter(core, broker.controller)
+        reporter = ReplicaReporter(core, broker.controller)
     }
 
     func applyAll() { for topic in core.metadata.topics.all { applyAll(topic) } }
@@ -126,9 +126,10 @@ final class ReplicaRoles {
         assignment.barredReplicas += image.replicas.filter {
             core.metadata.brokers[$0]?.hasDirectory(of: image) == false
         }
+        if !broker.hasBegun { reporter.examineRecovered(partition, image) }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
-        logEnds.note(partition, image)
+        reporter.note(partition, image)
     }
 
     private func applyRoleChange(_ change: RoleChange) {

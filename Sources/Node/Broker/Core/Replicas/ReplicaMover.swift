@@ -55,7 +55,7 @@ final class ReplicaMover: @unchecked Sendable {
             forget(partition)
             return .none
         }
-        guard log.directory.failure == nil else { return .kafkaStorageError }
+        guard log.directory.failure == nil, !log.lacksRecords else { return .kafkaStorageError }
         if core.logs.cordonedPaths.contains(path) { return .invalidReplicaAssignment }
         if core.logs.announcedTarget(of: partition) === target.directory { return .none }
         forget(partition)
@@ -131,6 +131,8 @@ final class ReplicaMover: @unchecked Sendable {
     }
 
     private func finish(_ move: LogMove) throws(LogError) {
+        // The copy would not know what it lacks, and would pass for complete.
+        if move.source.lacksRecords { throw .awaitsRepair(reason: "an incomplete log is not moved") }
         let (high, low) = SystemRandom.identifier()
         guard let log = try core.logs.finishMove(of: move.partition, id: (high, low)) else {
             return copyNext(move)

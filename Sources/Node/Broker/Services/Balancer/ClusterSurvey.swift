@@ -104,7 +104,8 @@ struct ClusterSurvey: Sendable {
         }
         let partitions = topic.partitions.enumerated().map { number, partition in
             var state = PartitionState(replicas: partition.replicas)
-            state.inSync = partition.inSyncReplicas
+            // The planner leaves a partition alone while a replica is repaired, as it does while one lags.
+            state.inSync = partition.inSyncReplicas.filter(image.completeness(of: partition).isComplete)
             state.adding = partition.addingReplicas
             state.removing = partition.removingReplicas
             state.offline = partition.replicas.filter { id in

@@ -1,0 +1,65 @@
+// The tagged field `ReplicaReportsField` of PartitionRecord and PartitionChangeRecord, which Kafka and
+// release 0.4.0 skip. Each entry has these big-endian numbers:
+//
+//   bytes  content
+//   4      the replica's node ID
+//   8      the broker epoch in which it has reported
+//   1      the `Shortfall`
+//   4      the leader epoch of the replica's last record
+//   8      the replica's log end offset, or -1 if it is not being compared
+
+public import KafkaProtocol
+internal import RecordFormat
+
+/// What a replica lacks, apart from lagging behind its leader. The raw values are stored.
+public struct Shortfall: OptionSet, Hashable, Sendable {
+    public let rawValue: UInt8
+
+    public init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    /// The log cannot read some of its records. This lasts until the broker reports the repair.
+    public static let holes = Shortfall(rawValue: 1)
+    /// The log was lost, or replaced by an older copy, so its end says nothing about what is committed. This
+    /// lasts until the replica is in sync again.
+    public static let lostEnd = Shortfall(rawValue: 2)
+}
+
+/// What a broker has told the controller about its replica of a partition.
+public struct ReplicaReport: Hashable, Sendable {
+    public let nodeID: Int32
+    public let brokerEpoch: Int64
+    public var shortfall: Shortfall
+    /// Set only while all replicas compare their logs.
+    public var logEnd: LogEnd?
+}
+
+extension ReplicaReportsField {
+    /// Encodes all reports of a partition.
+    public static func make(_ reports: [ReplicaReport]) -> UnknownTaggedField {
+        var writer = ByteWriter()
+        for report in reports {
+            writer.write(report.nodeID)
+            writer.write(report.brokerEpoch)
+            writer.write(report.shortfall.rawValue)
+            LogEnd.write(report.logEnd, to: &writer)
+        }
+        return make(bytes: writer.bytes)
+    }
+
+    /// Nil if the field is absent.
+    static func read(_ fields: [UnknownTaggedField]) -> [ReplicaReport]? {
+        guard let bytes = bytes(in: fields) else { return nil }
+        var reader = ByteReader(bytes.span.bytes)
+        var reports: [ReplicaReport] = []
+        while let nodeID = try? reader.read(Int32.self), let brokerEpoch = try? reader.read(Int64.self),
+            let flags = try? reader.read(UInt8.self), let epoch = try? reader.read(Int32.self),
+            let offset = try? reader.read(Int64.self)
+        {
+            reports.append(
+                ReplicaReport(
+                    nodeID: nodeID, brokerEpoch: brokerEpoch, shortfall: Shortfall(rawValue: flags),
+                    logEnd: LogEnd(storedEpoch: epoch, offset: offset)))
+        }
+        return reports
+    }
+}
