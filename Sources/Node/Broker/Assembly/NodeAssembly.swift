@@ -273,7 +273,12 @@ final class NodeAssembly: @unchecked Sendable {
         host.publish(since: current.image)
         LaneBarrier.wait(for: platform.lanes, then: platform.lanes[0]) { [self] in
             serving.store(true, ordering: .releasing)
-            controller.host?.membership.serve()
+            // The broker stays fenced, and so out of sync, until the controller knows what its logs lack.
+            lanes.start { lane, reported in
+                lane.roles.reporter.afterShortfallsAreReported(reported)
+            } then: { [controller] in
+                controller.perform { $0?.membership.serve() }
+            }
             done()
         }
     }

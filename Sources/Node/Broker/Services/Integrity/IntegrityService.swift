@@ -232,6 +232,9 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     }
 
     private func publish(_ partition: TopicPartition) {
+        let mayEnd = cases[partition].map { $0.failureCount < Self.quietFailureLimit } ?? false
+        let waits = mayEnd && core.logs[partition]?.lacksRecords == true
+        broker.logsBeingFilled.withLock { if waits { $0.insert(partition) } else { $0.remove(partition) } }
         var damage: [IntegrityStatus.Damage]?
         if let current = cases[partition], let log = core.logs[partition] {
             let obstacle = current.failureCount < Self.quietFailureLimit ? nil : log.repairObstacle
@@ -249,6 +252,8 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     /// Asks the controller for another leader, if this one lacks records and an in-sync replica is intact.
     /// The replica stays in sync, because its copy of new records is as good as any.
     private func handOver(_ partition: TopicPartition) {
+        // The report is enough for a controller of this release. That of 0.4.0 needs a successor.
+        if let image = core.image(of: partition) { broker.roles.reporter.note(partition, image) }
         guard let current = cases[partition], !current.isHandingOver,
             let log = try? core.leader(of: partition).log, log.lacksRecords
         else { return }
