@@ -48,6 +48,8 @@ final class ClusterSimulation {
     var secondCluster: [SimulatedServer] = []
     var visitor: SimulatedClient?
     private var isChecking = true
+    /// False leaves out the checks of logs after each turn, for tests with a checker of their own.
+    var checksLogs = true
     private(set) var network: SimulatedNetwork!
     private(set) var checker: ReplicaChecker!
     private(set) var planner: FaultPlanner!
@@ -400,7 +402,9 @@ final class ClusterSimulation {
             notePartitions()
         }
         if let problem = node.checkDirectories() { fail(problem) }
-        guard node.isServing, !node.process.hasLostPower(), !node.lanes.isTransferring else { return }
+        guard checksLogs, node.isServing, !node.process.hasLostPower(), !node.lanes.isTransferring else {
+            return
+        }
         plantClaims(node)
         plantInNode(node)
         checker.look(at: node)

@@ -41,14 +41,24 @@ final class ScriptedCluster {
     }
 
     static func run(_ simulation: ClusterSimulation, _ script: (ScriptedCluster) throws -> Void) {
-        simulation.planner.levels = .defaults
-        simulation.settingChanges["dmq.scrub.interval.ms"] = "0"
         simulation.settingChanges["replica.high.watermark.checkpoint.interval.ms"] = "400"
         simulation.journalOptions = {
             var options = JournalOptions.small(seed: 1)
             options.demandCount = 0
             return options
         }
+        let problems = problems(in: simulation, script)
+        if problems.isEmpty { return }
+        let failure = problems.joined(separator: "\n")
+        Issue.record("\(simulation.report(failure, eventCount: Seeds.requestedCount == 1 ? .max : 80))")
+    }
+
+    /// Runs a script, and returns its failures.
+    static func problems(in simulation: ClusterSimulation, _ script: (ScriptedCluster) throws -> Void)
+        -> [String]
+    {
+        simulation.planner.levels = .defaults
+        simulation.settingChanges["dmq.scrub.interval.ms"] = "0"
         var problems: [String] = []
         let fatal = simulation.run(script: {
             for server in simulation.servers { server.pace = .init() }
@@ -57,9 +67,7 @@ final class ScriptedCluster {
             try script(cluster)
         })
         if let fatal { problems.append(fatal) }
-        if problems.isEmpty { return }
-        let failure = problems.joined(separator: "\n")
-        Issue.record("\(simulation.report(failure, eventCount: Seeds.requestedCount == 1 ? .max : 80))")
+        return problems
     }
 
     /// Runs the simulation until a condition holds.
@@ -73,7 +81,10 @@ final class ScriptedCluster {
 
     // MARK: Partitions
 
-    func create(_ topic: String, count: Int = 1, isCompacted: Bool = false, _ more: [String: String] = [:])
+    func create(
+        _ topic: String, count: Int = 1, replicas: [Int32] = [1, 2, 3], isCompacted: Bool = false,
+        _ more: [String: String] = [:]
+    )
         throws
         -> [TopicPartition]
     {
@@ -86,7 +97,7 @@ final class ScriptedCluster {
             topics: [
                 .init(
                     name: topic, numPartitions: -1, replicationFactor: -1,
-                    assignments: made.map { .init(partitionIndex: $0.partition, brokerIDs: [1, 2, 3]) },
+                    assignments: made.map { .init(partitionIndex: $0.partition, brokerIDs: replicas) },
                     configs: settings.map { .init(name: $0.key, value: $0.value) })
             ], timeoutMilliseconds: 1000)
         try wait("the nodes serve") { servers.allSatisfy { $0.node?.isServing == true } }
@@ -104,15 +115,24 @@ final class ScriptedCluster {
         try #require(simulation.machine(id).node?.log(of: partition), "b\(id) lacks \(partition)")
     }
 
-    /// Waits until all replicas are in sync and know the high watermark.
-    func awaitReplicas() throws {
-        let isSettled = { [self] (partition: TopicPartition) -> Bool in
-            let logs = servers.compactMap { $0.node?.isServing == true ? $0.node?.log(of: partition) : nil }
-            guard logs.count == 3, let image = image(partition), image.leader > 0 else { return false }
-            return image.inSyncReplicas.count == 3
-                && simulation.machine(image.leader).node?.leader(of: partition) != nil
-                && logs.allSatisfy { $0.highWatermark == logs[0].logEndOffset }
+    /// The logs of those replicas whose nodes serve.
+    func logs(_ partition: TopicPartition) -> [PartitionLog] {
+        let nodes = (image(partition)?.replicas ?? []).compactMap { simulation.machine($0).node }
+        return nodes.filter(\.isServing).compactMap { $0.log(of: partition) }
+    }
+
+    /// Whether all replicas are in sync and know the high watermark.
+    func isSettled(_ partition: TopicPartition) -> Bool {
+        let logs = logs(partition)
+        guard let image = image(partition), logs.count == image.replicas.count, image.leader > 0 else {
+            return false
         }
+        return image.inSyncReplicas.count == logs.count
+            && simulation.machine(image.leader).node?.leader(of: partition) != nil
+            && logs.allSatisfy { $0.highWatermark == logs[0].logEndOffset }
+    }
+
+    func awaitReplicas() throws {
         try wait("\(partitions.filter { !isSettled($0) }) are in sync; \(simulation.remainingDamage)") {
             partitions.allSatisfy(isSettled)
         }

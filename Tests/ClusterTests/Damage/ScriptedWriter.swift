@@ -9,9 +9,9 @@ import Testing
 
 @testable import LogStorage
 
-/// Writes the same records to all partitions of a `ScriptedCluster`, and knows what consumers must get.
+/// Writes the same records to partitions of a `ScriptedCluster`, and knows what consumers must get.
 final class ScriptedWriter {
-    struct Entry: Equatable {
+    struct Entry: Hashable {
         let offset: Offset
         let key: [UInt8]?
         let value: [UInt8]?
@@ -24,6 +24,7 @@ final class ScriptedWriter {
     private(set) var startOffsets: [TopicPartition: Offset] = [:]
     /// The first offset of each batch, by its timestamp.
     private(set) var times: [(timestamp: Timestamp, offset: Offset)] = []
+    private let chosenPartitions: [TopicPartition]?
     private var pending: [Entry] = []
     private let producer: InitProducerIDResponse
     private var sequences = (plain: Int32(0), transactional: Int32(0))
@@ -34,8 +35,12 @@ final class ScriptedWriter {
     private static let plainProducerID: Int64 = 1 << 40
     private var site: ClusterSite { cluster.site }
 
-    init(_ cluster: ScriptedCluster) throws {
+    var partitions: [TopicPartition] { chosenPartitions ?? cluster.partitions }
+
+    /// - Parameter partitions: nil for all. Only a cluster's newest writer can use transactions.
+    init(_ cluster: ScriptedCluster, partitions: [TopicPartition]? = nil) throws {
         self.cluster = cluster
+        chosenPartitions = partitions
         _ = try cluster.site.call(FindCoordinatorRequest(key: Self.transactionalID, keyType: 1), 3) {
             $0.body.errorCode == .none ? true : nil
         }
@@ -58,7 +63,7 @@ final class ScriptedWriter {
             }
             if round % 2 == 0 { cluster.takeImages() }
         }
-        for (topic, numbers) in try cluster.partitions.filter({ try !isCompacted($0) }).byTopic {
+        for (topic, numbers) in try partitions.filter({ try !isCompacted($0) }).byTopic {
             try trim(topic, numbers)
         }
         try awaitCompaction { $0.purgedEndOffset > .zero }
@@ -66,7 +71,7 @@ final class ScriptedWriter {
     }
 
     private func awaitCompaction(until isDone: (PartitionLog) -> Bool) throws {
-        let logs = try cluster.partitions.filter(isCompacted).flatMap { partition in
+        let logs = try partitions.filter(isCompacted).flatMap { partition in
             try cluster.servers.map { try cluster.log(partition, on: $0.id) }
         }
         try cluster.wait("the logs are compacted") { logs.allSatisfy(isDone) }
@@ -139,7 +144,7 @@ final class ScriptedWriter {
     }
 
     private func send(_ bytes: [UInt8], expecting offset: Offset, isTransactional: Bool) throws {
-        var (open, code) = (cluster.partitions, ErrorCode.none)
+        var (open, code) = (partitions, ErrorCode.none)
         try cluster.wait("\(open) take a batch: \(code)") {
             guard let leader = cluster.image(open[0])?.leader, leader > 0 else { return false }
             let request = ProduceRequest(
@@ -168,7 +173,7 @@ final class ScriptedWriter {
         let request = AddPartitionsToTxnRequest(
             v3AndBelowTransactionalID: Self.transactionalID, v3AndBelowProducerID: producer.producerID,
             v3AndBelowProducerEpoch: producer.producerEpoch,
-            v3AndBelowTopics: cluster.partitions.byTopic.map { .init(name: $0.topic, partitions: $0.numbers) }
+            v3AndBelowTopics: partitions.byTopic.map { .init(name: $0.topic, partitions: $0.numbers) }
         )
         try call(request, 3)
     }
@@ -182,7 +187,7 @@ final class ScriptedWriter {
         pending = []
         endOffset = endOffset + 1
         try cluster.wait("the markers are written") {
-            try cluster.partitions.allSatisfy { try cluster.log($0, on: 3).logEndOffset == endOffset }
+            partitions.allSatisfy { cluster.logs($0).last?.logEndOffset == endOffset }
         }
         // A coordinator that is replaced before it has recorded the end writes the markers again.
         cluster.simulation.run(milliseconds: 40)

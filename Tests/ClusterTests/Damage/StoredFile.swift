@@ -58,14 +58,26 @@ struct StoredFile {
     /// - Returns: the valid batches, also those behind damage, and whether they fill the file.
     func batches(on disk: SimulatedDisk) -> (headers: [RecordBatchHeader], isWhole: Bool) {
         guard let bytes = disk.writtenBytes(path), !disk.isUnreadable(path) else { return ([], false) }
-        var headers: [RecordBatchHeader] = []
-        var (position, isWhole) = (0, true)
-        while position < bytes.count {
-            let header = Self.validBatch(bytes.span.bytes.extracting(position..<bytes.count))
-            if let header { headers.append(header) } else { isWhole = false }
-            position += header?.byteCount ?? 1
+        let headers = Self.batches(in: bytes).map(\.header)
+        return (headers, headers.reduce(0) { $0 + $1.byteCount } == bytes.count)
+    }
+
+    /// Finds the batches with valid checksums in any bytes.
+    static func batches(in bytes: [UInt8]) -> [(header: RecordBatchHeader, positions: Range<Int>)] {
+        var found: [(header: RecordBatchHeader, positions: Range<Int>)] = []
+        var position = 0
+        let (last, magic) = (bytes.count - RecordBatchHeader.byteCount, RecordBatchHeader.magicPosition)
+        while position <= last {
+            if bytes[position + magic] == 2,
+                let header = validBatch(bytes.span.bytes.extracting(position..<bytes.count))
+            {
+                found.append((header, position..<position + header.byteCount))
+                position += header.byteCount
+            } else {
+                position += 1
+            }
         }
-        return (headers, isWhole)
+        return found
     }
 
     private static func validBatch(_ bytes: RawSpan) -> RecordBatchHeader? {

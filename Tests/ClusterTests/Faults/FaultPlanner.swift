@@ -7,7 +7,7 @@ final class FaultPlanner {
     let faults: [ClusterFault]
     var levels: FeatureLevels
     /// The log directories of each node.
-    let directoryPaths: [String]
+    var directoryPaths: [String]
     /// Between two faults, on average.
     var intervalMilliseconds: UInt64
     /// No new faults begin.

@@ -21,6 +21,8 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     var objects: [String: [UInt8]] = [:] { didSet { changeCount += 1 } }
     private(set) var changeCount = 0
     var isDown = false
+    /// The error of each request that fails.
+    var failure = ObjectStoreError(.unavailable, "the simulated store fails")
     /// Reads of these objects fail until they are written again.
     var unreadable: Set<String> = []
     /// The first object that was written to each folder.
@@ -33,7 +35,6 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     private var firstHeaders: [String: [UInt8]] = [:]
 
     private static let pageLength = 7
-    private static let failure = ObjectStoreError(.unavailable, "the simulated store fails")
 
     init(_ simulation: ClusterSimulation) { self.simulation = simulation }
 
@@ -60,7 +61,7 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
                 objects[key] = bytes
             }
         }
-        if fault != nil, fault != .errorInBody || !trustsStatus { throw Self.failure }
+        if fault != nil, fault != .errorInBody || !trustsStatus { throw failure }
     }
 
     func put(_ key: String, _ parts: [ObjectPart], pace: (Int) -> Bool) throws(ObjectStoreError) {
@@ -88,7 +89,7 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
 
     func get(_ key: String, maximumByteCount: Int) throws(ObjectStoreError) -> [UInt8] {
         let fault = drawFault(.get)
-        guard fault == nil || fault == .errorInBody, !unreadable.contains(key) else { throw Self.failure }
+        guard fault == nil || fault == .errorInBody, !unreadable.contains(key) else { throw failure }
         guard let bytes = objects[key] else { throw ObjectStoreError(.notFound, "\(key) does not exist") }
         return fault == nil ? bytes : [UInt8](repeating: UInt8(ascii: "<"), count: bytes.count)
     }
@@ -101,7 +102,7 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     }
 
     func list(prefix: String, continuation: String?) throws(ObjectStoreError) -> ObjectPage {
-        if drawFault(.list) != nil { throw Self.failure }
+        if drawFault(.list) != nil { throw failure }
         let previous = continuation ?? ""
         let page = Array(keys(prefix).filter { $0 > previous }.prefix(Self.pageLength))
         return ObjectPage(

@@ -1,0 +1,64 @@
+import Base
+import LogStorage
+
+/// Two events that meet in a cluster with topics of all shapes.
+struct EventPair {
+    let first: FileEvent
+    let second: SecondEvent
+
+    static let all = FileEvent.allCases.flatMap { first in
+        SecondEvent.all.map { EventPair(first: first, second: $0) }
+    }
+
+    /// Has each first and each second event at least once. Consecutive seeds combine them differently.
+    static func sample(seed: UInt64) -> [EventPair] {
+        let (firsts, seconds) = (FileEvent.allCases, SecondEvent.all)
+        let shift = Int(seed % UInt64(seconds.count))
+        return (0..<max(firsts.count, seconds.count)).map {
+            EventPair(first: firsts[$0 % firsts.count], second: seconds[($0 + shift) % seconds.count])
+        }
+    }
+
+    var name: String { "\(first)/\(second.name)" }
+    /// Whether no file is damaged, so that no node may raise an alarm.
+    var isControl: Bool { first == .nothing && second.damage == nil }
+
+    /// - Parameter plant: runs before the checks, to plant what they must find.
+    func run(seed: UInt64, plant: (PairRun) throws -> Void = { _ in }) throws -> (
+        problems: [String], trace: [String]
+    ) {
+        // A run depends on its name, and not on the other pairs that were selected.
+        let tiered = try TieredCluster(
+            seed: name.utf8.reduce(seed) { $0 &* 31 &+ UInt64($1) }, faults: [], serverCount: 3)
+        configure(tiered.simulation)
+        let problems = ScriptedCluster.problems(in: tiered.simulation) { cluster in
+            let run = try PairRun(self, cluster, tiered.store)
+            try run.playEvents()
+            try run.heal()
+            try plant(run)
+            try run.checkRecords()
+            try run.checkDeletion()
+        }
+        return (problems, tiered.simulation.trace.all)
+    }
+
+    private func configure(_ simulation: ClusterSimulation) {
+        simulation.checksLogs = false
+        simulation.settleMilliseconds = 10_000
+        if first == .emptyFolderLeftOver { simulation.planner.directoryPaths = ["/data", "/more"] }
+        let settings: [String: String?] = [
+            // The history decides where the recovery points are, and which segments are uploaded and evicted.
+            "log.flush.offset.checkpoint.interval.ms": nil, "log.local.retention.bytes": nil,
+            "dmq.remote.upload.interval.ms": "-1", "remote.log.manager.task.interval.ms": "150",
+            "dmq.remote.describe.interval.ms": nil, "dmq.remote.sweep.interval.ms": "2000",
+            "dmq.replica.comparison.timeout.ms": "5000",
+        ]
+        simulation.settingChanges.merge(settings) { $1 }
+        simulation.journalOptions = {
+            var options = JournalOptions.small(seed: 1)
+            (options.demandCount, options.bulkByteCount) = (0, PairHistory.bulkByteCount)
+            (options.growthByteCount, options.maximumByteCount) = (512 << 10, 512 << 10)
+            return options
+        }
+    }
+}
