@@ -28,8 +28,9 @@ struct EventPair {
         problems: [String], trace: [String]
     ) {
         // A run depends on its name, and not on the other pairs that were selected.
-        let tiered = try TieredCluster(
-            seed: name.utf8.reduce(seed) { $0 &* 31 &+ UInt64($1) }, faults: [], serverCount: 3)
+        let seed = name.utf8.reduce(seed) { $0 &* 31 &+ UInt64($1) }
+        let tiered = TieredCluster(
+            try ClusterSimulation(seed: seed, faults: [], serverCount: 3, laneCount: seed % 8 == 0 ? 2 : 1))
         configure(tiered.simulation)
         let problems = ScriptedCluster.problems(in: tiered.simulation) { cluster in
             let run = try PairRun(self, cluster, tiered.store)
@@ -54,9 +55,14 @@ struct EventPair {
             "dmq.replica.comparison.timeout.ms": "5000",
         ]
         simulation.settingChanges.merge(settings) { $1 }
+        // A journal proves that the records before its own were synced. Without one, a flipped bit looks
+        // like a torn write, which is the harder case.
+        let hasJournal = first.needsJournal || first != .recentBit && second != .peer(.recentBit)
         simulation.journalOptions = {
             var options = JournalOptions.small(seed: 1)
-            (options.demandCount, options.bulkByteCount) = (0, PairHistory.bulkByteCount)
+            (options.demandCount, options.bulkByteCount) = (
+                hasJournal ? 0 : 1 << 30, PairHistory.bulkByteCount
+            )
             (options.growthByteCount, options.maximumByteCount) = (512 << 10, 512 << 10)
             return options
         }

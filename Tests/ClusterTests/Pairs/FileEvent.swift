@@ -22,6 +22,8 @@ enum FileEvent: CaseIterable {
     case copiedLive
     /// The segment that was active at the backup returns, with its old file time.
     case segmentRestored
+    /// The same, but the plain logs have never rolled.
+    case onlySegmentRestored
     /// All files return from the backup of the stopped node, but the newer hidden files stay.
     case backupRestored
     /// A second pass of a copy has not deleted the files of the first.
@@ -36,6 +38,8 @@ enum FileEvent: CaseIterable {
     var needsPowerLoss: Bool {
         [.recentBit, .recentSegmentRemoved, .journalBit, .journalCut, .topicIDBit, .copiedLive].contains(self)
     }
+
+    var needsJournal: Bool { [.journalBit, .journalCut, .topicIDBit].contains(self) }
 
     /// Whether intact batches of the journal may be impossible to replay afterwards.
     var breaksJournal: Bool { [.journalBit, .journalCut, .emptyFolderLeftOver].contains(self) }
@@ -101,7 +105,7 @@ struct FileChange {
         case .copiedLive:
             disk.erase(folder)
             restore(saved)
-        case .segmentRestored: restore(saved.filter { $0.hasSuffix(".log") }.suffix(1))
+        case .segmentRestored, .onlySegmentRestored: restore(saved.filter { $0.hasSuffix(".log") }.suffix(1))
         case .segmentsLeftOver: restore(saved.filter { disk.writtenBytes($0) == nil })
         case .strayLeftOver:
             disk.erase(folder)

@@ -64,9 +64,12 @@ final class PairClient {
     }
 
     /// Reads a replica from the earliest offset up to its end, or up to an error that stays.
-    func read(_ partition: TopicPartition, on id: Int32, isCommitted: Bool) throws -> ScriptedReader.Reading {
+    func read(
+        _ partition: TopicPartition, on id: Int32, isCommitted: Bool,
+        attemptLimit: Int = PairClient.attemptLimit
+    ) throws -> ScriptedReader.Reading {
         var (reading, failureCount) = (ScriptedReader.Reading(position: .zero), 0)
-        while failureCount < Self.attemptLimit {
+        while failureCount < attemptLimit {
             let position = reading.position
             let request = FetchRequest(
                 maxWaitMilliseconds: 0, minBytes: 1, isolationLevel: isCommitted ? 1 : 0,

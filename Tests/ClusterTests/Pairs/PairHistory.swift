@@ -55,14 +55,15 @@ final class PairHistory {
     static let bulkByteCount = 350
     private static let segmentBytes = "640"
 
-    /// - Parameter stopsForBackup: whether node 1 is stopped while its files are copied.
-    init(_ cluster: ScriptedCluster, stopsForBackup: Bool) throws {
+    init(_ cluster: ScriptedCluster, before event: FileEvent) throws {
+        let stopsForBackup = event == .backupRestored
         self.cluster = cluster
         for shape in TopicShape.all {
             var settings = [
                 "segment.bytes": Self.segmentBytes, "min.insync.replicas": "\(min(shape.replicas.count, 2))",
                 "min.compaction.lag.ms": "\(2 * Self.backupAgeMilliseconds)",
             ]
+            if event == .onlySegmentRestored, shape.kind == .plain { settings["segment.bytes"] = "100000" }
             if shape.kind == .tiered {
                 settings.merge(["remote.storage.enable": "true", "local.retention.ms": Self.hour]) { $1 }
             }
@@ -127,10 +128,12 @@ final class PairHistory {
     /// Compacts the sealed segments into one, so that the backup has segments that the logs no longer have.
     private func mergeSegments() throws {
         let partitions = TopicShape.partitions(.compacted)
+        // Compaction stops at the recovery point.
+        try checkpoint()
         try set(["segment.bytes": "4000", "min.compaction.lag.ms": "0"], of: partitions)
         try cluster.wait("the logs are compacted") {
-            onAllLanes { $0.core.compact() }
-            return partitions.flatMap(cluster.logs).allSatisfy { $0.firstDirtyOffset > .zero }
+            compact()
+            return partitions.flatMap(cluster.logs).allSatisfy { $0.segmentCount == 2 }
         }
         try set(["segment.bytes": Self.segmentBytes, "min.compaction.lag.ms": Self.hour], of: partitions)
     }
@@ -144,8 +147,15 @@ final class PairHistory {
         }
     }
 
+    func compact() {
+        onAllLanes {
+            $0.core.compact()
+            if $0.core.logs.wantsCheckpoint { $0.maintenance?.checkpoint() }
+        }
+    }
+
     /// Starts a periodic duty at once, which is cheaper than a wait for its timer.
-    func onAllLanes(_ duty: @escaping @Sendable (BrokerLane) -> Void) {
+    private func onAllLanes(_ duty: @escaping @Sendable (BrokerLane) -> Void) {
         for node in cluster.servers.compactMap(\.node) where node.isServing {
             node.process.run { for lane in node.lanes.all { lane.perform(duty) } }
         }

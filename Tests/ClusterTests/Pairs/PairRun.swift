@@ -21,7 +21,7 @@ final class PairRun {
 
     init(_ pair: EventPair, _ cluster: ScriptedCluster, _ store: SimulatedObjectStore) throws {
         (self.pair, self.cluster, self.store) = (pair, cluster, store)
-        history = try PairHistory(cluster, stopsForBackup: pair.first == .backupRestored)
+        history = try PairHistory(cluster, before: pair.first)
         client = PairClient(cluster)
         // Nodes that start from now on write checkpoints, which make their wrong conclusions durable.
         simulation.settingChanges["log.flush.offset.checkpoint.interval.ms"] = "500"
@@ -115,6 +115,7 @@ final class PairRun {
         simulation.machine(1).disk.setCapacity(nil)
         store.isDown = false
         try cluster.startAll()
+        try checkAbortedRecords()
         simulation.scrub(cluster.servers)
         var open = cluster.partitions
         // A node looks only every 5 s whether a full disk has room again.
@@ -140,6 +141,17 @@ final class PairRun {
     }
 
     // MARK: Checks
+
+    /// While damage remains a consumer may be stopped, but it must get no aborted record.
+    private func checkAbortedRecords() throws {
+        for records in owed where records.shape.kind == .transactional {
+            let partition = records.shape.partition
+            let reading = try client.read(partition, on: 1, isCommitted: true, attemptLimit: 2)
+            cluster.problems += records.problems(inCommitted: reading, of: []).map {
+                "\(partition.topic): before the scrub, b1 \($0)"
+            }
+        }
+    }
 
     func checkRecords() throws {
         let folders = FoundSetAside.all(in: cluster)

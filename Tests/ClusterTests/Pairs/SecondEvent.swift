@@ -96,9 +96,9 @@ extension PairRun {
             try strike(thenStarting: [])
             try history.set(["min.compaction.lag.ms": "0"], of: TopicShape.partitions(.compacted))
             // Only the second compaction of a tombstone purges it.
-            work { history.onAllLanes { $0.core.compact() } }
+            work { history.compact() }
             start([1])
-            work { history.onAllLanes { $0.core.compact() } }
+            work { history.compact() }
         case .fullDisk, .retentionOnFullDisk: try fillDisk()
         case .unreachable(let id):
             try strike(thenStarting: id == 1 ? [1] : [])
