@@ -87,6 +87,28 @@ public struct BucketReader: Sendable {
                 + "file:// must be a shared folder; if objects were removed, copy them back")
     }
 
+    /// Like `checkShared`, but if all segments are gone, the cluster's description shows the right store.
+    public func checkSharedAfterLoss(_ manifest: RemoteManifest, _ keys: PartitionKeys, archive: String)
+        throws(ObjectStoreError)
+    {
+        if (try? checkShared(manifest, keys, archive: archive)) != nil { return }
+        try checkShared(RemoteManifest(), keys, archive: archive)
+    }
+
+    /// The next offset to try after damage at `offset`: the end of its chunk, or else of its segment.
+    public func endOfDamage(at offset: Offset, in manifest: RemoteManifest, _ keys: PartitionKeys)
+        throws(ObjectStoreError) -> Offset?
+    {
+        guard let segment = manifest[manifest.index(containing: offset)...].first else { return nil }
+        do throws(ObjectStoreError) {
+            let index = try index(of: segment, keys)
+            return index.chunks[index.chunkIndex(containing: offset)...].first?.endOffset ?? segment.endOffset
+        } catch {
+            guard error.kind == .notFound || error.kind == .damaged else { throw error }
+            return segment.endOffset
+        }
+    }
+
     /// Nil if no leader has written one.
     public func manifest(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest? {
         try newest(in: keys.manifestPrefix)

@@ -34,6 +34,11 @@ struct GiveUpRun {
         for warning in warnings { Terminal.complain(warning) }
         if executes, !replicas.isEmpty {
             try await InternalTopics.check(choice.topics.keys.sorted(), command, admin)
+            if replicas.contains(where: { $0.partition == SchemaTopic.partition }), !command.flag("force") {
+                throw CommandFailure(
+                    "\(SchemaTopic.name) stores the schemas of the registry, and records that use a lost one "
+                        + "cannot be decoded; add --force if you mean it")
+            }
             guard warnings.isEmpty || command.flag("force") else {
                 throw CommandFailure("nothing was given up; start or upgrade those replicas, or add --force")
             }
@@ -77,8 +82,20 @@ struct GiveUpRun {
 
     /// - Returns: the ranges that the replica has dropped, after a last attempt to repair them.
     private func giveUp(_ replica: Replica, _ admin: Admin) async throws -> [Range<Offset>] {
+        guard command.flag("force") else { return try await send(.giveUp, to: replica, admin) }
+        do {
+            return try await send(.giveUpByForce, to: replica, admin)
+        } catch let error as ClientError where error.code == .invalidRequest {
+            // Release 0.4.0 has only this operation, and always forces it.
+            return try await send(.giveUp, to: replica, admin)
+        }
+    }
+
+    private func send(_ operation: ScrubOperation, to replica: Replica, _ admin: Admin) async throws
+        -> [Range<Offset>]
+    {
         let request = ScrubRequest(
-            operation: ScrubOperation.giveUp.rawValue, topic: replica.partition.topic,
+            operation: operation.rawValue, topic: replica.partition.topic,
             partitionIndex: replica.partition.partition)
         return try await admin.scrub(request, at: replica.node).givenUp
             .filter { $0.startOffset < $0.endOffset }.map { $0.startOffset..<$0.endOffset }

@@ -18,7 +18,7 @@ struct ScrubRun {
                 "give-up", .text, placeholder: "TOPIC:PARTITION",
                 summary: "show the damaged records to give up"),
             CommandOption("execute", .flag, summary: "with --give-up: drop those records for good"),
-            CommandOption("force", .flag, summary: "also for internal topics, or while a replica is down"),
+            CommandOption("force", .flag, summary: "also for internal topics, or if a copy cannot be asked"),
         ],
         examples: [
             CommandExample("dmq cluster scrub", "after a disk has shown errors"),

@@ -155,6 +155,10 @@ enum DescriptionHandlers {
             let own =
                 broker.core.replicas.role(of: partition) == .follower ? broker.core.logs[partition] : nil
             let log = if let own { own } else { try broker.core.leader(of: partition).log }
+            // A transaction whose marker is damaged would seem to hang, and an operator might abort it.
+            if log.hasDoubtfulProducers {
+                throw .log(partition, .awaitsRepair(reason: "batches are missing"))
+            }
             return DescribedProducers(
                 activeProducers: log.producerEntries.map {
                     DescribeProducersResponse.ProducerState(

@@ -10,13 +10,14 @@ struct CleanedSegmentWriter: ~Copyable {
     private let plan: CleanerPlan
     private let baseOffset: Offset
     private let gate: CleaningGate
-    private let file: any File
+    /// Nil if only the indexes are written.
+    private let file: (any File)?
     private let offsetIndex: OffsetIndex
     private let timeIndex: TimeIndex
     private let transactionIndex: TransactionIndex
     private let buffer: IOBuffer
     private var bufferedByteCount = 0
-    private var writtenByteCount: Int64 = 0
+    private(set) var writtenByteCount: Int64 = 0
     private var byteCountSinceIndexEntry = 0
     private(set) var largestTimestamp: TimestampOffset?
     /// Set by `finish`.
@@ -26,8 +27,10 @@ struct CleanedSegmentWriter: ~Copyable {
     var byteCount: Int64 { writtenByteCount + Int64(bufferedByteCount) }
 
     /// Creates the `.cleaned` files, replacing any that an earlier attempt left.
+    /// - Parameter keepsLogFile: writes only the indexes, for batches that stay where they are.
     static func create(
-        _ plan: CleanerPlan, baseOffset: Offset, bufferByteCount: Int, gate: CleaningGate
+        _ plan: CleanerPlan, baseOffset: Offset, bufferByteCount: Int, gate: CleaningGate,
+        keepsLogFile: Bool = false
     ) throws(CleaningError) -> CleanedSegmentWriter {
         let fileSystem = plan.directory.fileSystem
         do {
@@ -35,7 +38,7 @@ struct CleanedSegmentWriter: ~Copyable {
             try SegmentSwap.removeIfPresent(path, fileSystem)
             let limit = plan.configuration.segmentIndexByteCount
             return CleanedSegmentWriter(
-                plan, baseOffset, gate, try fileSystem.open(path, .createNew),
+                plan, baseOffset, gate, keepsLogFile ? nil : try fileSystem.open(path, .createNew),
                 try OffsetIndex.create(
                     at: plan.filePath(.offsetIndex, baseOffset, suffix: .cleaned), baseOffset: baseOffset,
                     maximumByteCount: limit, fileSystem),
@@ -53,7 +56,7 @@ struct CleanedSegmentWriter: ~Copyable {
     }
 
     private init(
-        _ plan: CleanerPlan, _ baseOffset: Offset, _ gate: CleaningGate, _ file: any File,
+        _ plan: CleanerPlan, _ baseOffset: Offset, _ gate: CleaningGate, _ file: (any File)?,
         _ offsetIndex: OffsetIndex,
         _ timeIndex: TimeIndex, _ transactionIndex: TransactionIndex, buffer: IOBuffer
     ) {
@@ -122,7 +125,7 @@ struct CleanedSegmentWriter: ~Copyable {
         guard bufferedByteCount > 0 else { return }
         try gate.admit(bufferedByteCount)
         do {
-            try file.write([BufferSlice(buffer, 0..<bufferedByteCount)], at: writtenByteCount)
+            try file?.write([BufferSlice(buffer, 0..<bufferedByteCount)], at: writtenByteCount)
         } catch {
             throw Self.failure(error, plan)
         }
@@ -139,7 +142,7 @@ struct CleanedSegmentWriter: ~Copyable {
             digests.offsets = offsetIndex.extending(IndexDigest(), upTo: .max)
             digests.times = timeIndex.extending(IndexDigest(), upTo: .max)
             digests.transactions = transactionIndex.extending(IndexDigest(), upTo: .max)
-            try file.sync(.full)
+            try file?.sync(.full)
             try offsetIndex.seal()
             try timeIndex.seal()
             let isEmpty = try transactionIndex.entryCount() == 0

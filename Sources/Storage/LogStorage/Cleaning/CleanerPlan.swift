@@ -101,21 +101,28 @@ public struct CleanedGroup: Sendable {
 
     /// Opens all `.cleaned` files of a compacted segment, so that it can be read while they are renamed.
     func open(in place: LogPlace) throws(IOError) -> LogSegment {
-        let (base, fileSystem) = (baseOffset, place.fileSystem)
-        func path(_ kind: LogFileKind) -> String { place.filePath(kind, base, suffix: .cleaned) }
         let segment = LogSegment(
-            baseOffset: base, place: place, byteCount: byteCount, isSealed: true,
+            baseOffset: baseOffset, place: place, byteCount: byteCount, isSealed: true,
             createdMilliseconds: sources.map(\.createdMilliseconds).max() ?? 0)
         segment.knownLargestTimestamp = largestTimestamp
         segment.health.digests = digests
-        segment.openedFile = try fileSystem.open(path(.log), .read)
-        segment.openedOffsetIndex = try .openSealed(at: path(.offsetIndex), baseOffset: base, fileSystem)
-        segment.openedTimeIndex = try .openSealed(at: path(.timeIndex), baseOffset: base, fileSystem)
+        segment.openedFile = try place.fileSystem.open(
+            place.filePath(.log, baseOffset, suffix: .cleaned), .read)
+        try openIndexes(for: segment)
+        return segment
+    }
+
+    /// Has `segment` use the `.cleaned` indexes. Nothing has changed if this throws.
+    func openIndexes(for segment: LogSegment) throws(IOError) {
+        let (base, fileSystem) = (baseOffset, segment.place.fileSystem)
+        func path(_ kind: LogFileKind) -> String { segment.place.filePath(kind, base, suffix: .cleaned) }
+        let offsets = try OffsetIndex.openSealed(at: path(.offsetIndex), baseOffset: base, fileSystem)
+        let times = try TimeIndex.openSealed(at: path(.timeIndex), baseOffset: base, fileSystem)
         let transactions = TransactionIndex.openSealed(
             at: path(.transactionIndex), baseOffset: base, fileSystem)
         _ = try transactions.entryCount()
         segment.openedTransactionIndex = transactions
-        return segment
+        (segment.openedOffsetIndex, segment.openedTimeIndex) = (offsets, times)
     }
 
     /// The range in `segments` of the segments that this one replaces. Nil if they have changed.

@@ -36,8 +36,7 @@ extension PartitionLog {
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
             cleaning.uncleanableReason == nil, copyInProgress == nil, !isLeavingLane, !hasFileWork,
-            !integrity.isRepairing, integrity.leftovers == RepairLeftovers(),
-            !segments.all.contains(where: \.health.awaitsAborts)
+            !integrity.isRepairing, owedRepairs == RepairLeftovers()
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = configuration.minimumCompactionLagMilliseconds > 0
@@ -244,7 +243,9 @@ extension PartitionLog {
     // MARK: Purging; see CleaningState.swift
 
     /// Whether compaction may now remove expired tombstones and transaction markers.
-    var mayPurge: Bool { observer?.defersPurging != true }
+    var mayPurge: Bool {
+        observer?.defersPurging != true && lane.monotonicMilliseconds >= integrity.purgesFromMilliseconds
+    }
 
     /// Sets `purgedEndOffset` and starts writing it to its file. The next change of the log waits for that.
     func setPurgedEndOffset(_ offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)

@@ -23,6 +23,7 @@ public final class LogDirectory: @unchecked Sendable {
     public let activity = DiskActivity()
     /// The damaged files that were found here, and their repairs.
     public let ledger: DamageLedger
+    public let removedFiles: RemovedFiles
 
     /// How much free space the volume has.
     private enum Room {
@@ -75,6 +76,7 @@ public final class LogDirectory: @unchecked Sendable {
         self.logger = logger
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
+        removedFiles = RemovedFiles(directoryPath: path, fileSystem: fileSystem)
         ledger = DamageLedger(logger, timeSource)
         strays = StrayFolders(directoryPath: path, fileSystem: fileSystem)
         recycledFiles = RecycledFiles(
@@ -178,6 +180,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// throw.
     @discardableResult
     public func fail(_ error: IOError) -> LogError {
+        if let damage = removedFiles.explain(error, needsWholeFolder: true) { return damage }
         let isFirst = change { state in
             if state.failure != nil { return false }
             state.failure = error
@@ -192,10 +195,10 @@ public final class LogDirectory: @unchecked Sendable {
 
     /// Handles a failed write, sync or rename, and returns the error to throw. After a full disk, appends are
     /// rejected until there is space. Running out of file descriptors or memory mappings fails only this
-    /// operation. Any other error takes the directory offline.
+    /// operation, and so do `RemovedFiles`. Any other error takes the directory offline.
     func writeFailed(_ error: IOError) -> LogError {
         if error.meansNoHandle { return noteDescriptorsWanting(error) }
-        guard error.meansNoRoom else { return fail(error) }
+        guard error.meansNoRoom else { return removedFiles.explain(error) ?? fail(error) }
         noteFull()
         return .noSpace(path: path)
     }

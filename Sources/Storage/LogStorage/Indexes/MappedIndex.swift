@@ -215,7 +215,11 @@ struct MappedIndex {
             return true
         } catch {
             refusal = error
-            if !error.errno.meansNoSpace, !error.meansNoHandle, !error.meansUnreadable { failure = error }
+            if !error.errno.meansNoSpace, !error.meansNoHandle, !error.meansUnreadable,
+                error.errno != .noSuchFile
+            {
+                failure = error
+            }
             return false
         }
     }

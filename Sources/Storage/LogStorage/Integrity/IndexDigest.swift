@@ -101,7 +101,7 @@ extension LogFileKind {
     static let indexes: [LogFileKind] = [.offsetIndex, .timeIndex, .transactionIndex]
 
     /// The kind's bit in `SegmentHealth.verifiedIndexes`.
-    fileprivate var indexBit: UInt8 {
+    var indexBit: UInt8 {
         switch self {
         case .offsetIndex: 1
         case .timeIndex: 2

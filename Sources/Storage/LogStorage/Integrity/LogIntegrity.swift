@@ -11,6 +11,10 @@ struct LogIntegrity {
     var obstacle: String?
     /// Whether all other copies were asked in vain, so that readers gain nothing by trying again.
     var hasNoCopy = false
+    /// The monotonic time before which compaction purges nothing.
+    var purgesFromMilliseconds: UInt64 = 0
+    /// Whether a `FolderRestoration` is under way.
+    var isRestoringFolder = false
     var knownTransactions: TransactionHistory.Known?
 }
 
@@ -36,7 +40,7 @@ extension PartitionLog {
             guard segment.health.faults.isEmpty, let defect = segment.health.defect else { continue }
             parts.append(DamagedPart(offsets: none, path: defect.path, reason: defect.reason))
         }
-        if parts.isEmpty, integrity.leftovers != RepairLeftovers() {
+        if parts.isEmpty, owedRepairs != RepairLeftovers() {
             parts = [DamagedPart(offsets: none, path: path, reason: "a repair is unfinished")]
         }
         return parts
@@ -85,19 +89,10 @@ extension PartitionLog {
         if !segment.health.isDamaged { segment.suspect() }
     }
 
-    /// Throws while producer state and transaction indexes lack batches that a repair is about to fetch.
-    @inline(__always)
-    func checkProducersAreKnown() throws(LogError) {
-        guard integrity.leftovers.doubtfulOffset != nil, place.onSuspicion != nil, !integrity.hasNoCopy else {
-            return
-        }
-        throw .awaitsRepair(reason: "the producer state of \(path) is incomplete")
-    }
-
-    /// Throws until a transaction index that was derived from such a state is confirmed or rewritten.
-    func checkAbortsAreKnown(in segment: LogSegment) throws(LogError) {
-        guard segment.health.awaitsAborts, place.onSuspicion != nil, !integrity.hasNoCopy else { return }
-        throw .awaitsRepair(reason: "the aborted transactions of \(segment.filePath) are being checked")
+    /// Keeps compaction from purging tombstones and markers, because another replica repairs itself from this
+    /// log. Each purge would make it start over.
+    public func deferPurging(forMilliseconds milliseconds: UInt64) {
+        integrity.purgesFromMilliseconds = lane.monotonicMilliseconds.addingSaturated(milliseconds)
     }
 }
 

@@ -1,3 +1,4 @@
+internal import Base
 public import RecordFormat
 
 /// What a log had below its recovery point at the last checkpoint. A directory listing cannot show what is
@@ -39,9 +40,14 @@ extension LogInventory {
         topicID = log.topicID
         leaderEpochs = log.leaderEpochs.entries
         purgedEndOffset = log.purgedEndOffset
-        leftovers = log.integrity.leftovers
+        leftovers = log.owedRepairs
         for (index, segment) in log.segments.all.enumerated() where segment.baseOffset < recoveryPoint {
             let health = segment.health
+            // The next start would take a gap or an overlap for damage.
+            invariant(
+                segments.last?.endOffset ?? segment.baseOffset == segment.baseOffset
+                    && segment.baseOffset <= log.endOffset(ofSegment: index),
+                "the segments of \(log.path) are out of order at \(segment.baseOffset)")
             segments.append(
                 Segment(
                     baseOffset: segment.baseOffset,

@@ -32,6 +32,7 @@ public final class LogRepair {
 
     /// Begins an attempt. Until `end`, the log is not compacted and stays on its lane.
     public init(_ log: PartitionLog, in logs: LogManager) {
+        invariant(!log.integrity.isRepairing, "a second repair of \(log.path)")
         self.log = log
         checkpoints = logs.checkpoints(of: log)
         log.cancelCleaning()
@@ -45,6 +46,7 @@ public final class LogRepair {
     /// - Parameter compactedEndOffset: that of the other replica.
     /// - Returns: false if the damaged ranges are all that is needed.
     public func copiesCompactedPart(upTo compactedEndOffset: Offset) throws(LogError) -> Bool {
+        invariant(position == .zero, "\(log.path) chooses its source after its first rewrite")
         let end = min(max(compactedEndOffset, log.compactedEndOffset), log.writtenEndOffset)
         guard log.configuration.cleanupPolicy.contains(.compact),
             log.integrity.leftovers.isPartlyCopied || log.firstDamagedOffset ?? end < end
@@ -60,6 +62,7 @@ public final class LogRepair {
     /// Finds the next segment to rewrite.
     /// - Parameter mayGiveUp: the rewrite may be told of a loss.
     public func nextStep(mayGiveUp: Bool) throws(LogError) -> Step {
+        invariant(log.integrity.isRepairing, "the repair of \(log.path) has ended")
         try log.checkUsable()
         if log.hasFileWork { return .awaitFileWork }
         let found = log.segments.all.firstIndex {
@@ -77,13 +80,13 @@ public final class LogRepair {
         }
         let offsets = segment.baseOffset..<log.endOffset(ofSegment: index)
         position = offsets.upperBound
-        var missing = RangeSet(segment.health.faults.map(\.offsets))
+        var missing = RangeSet(segment.health.faults.map { $0.offsets.clamped(to: offsets) })
         missing.insert(contentsOf: (Offset.zero..<copiedEndOffset).clamped(to: offsets))
         missing.remove(contentsOf: .zero..<log.logStartOffset)
         return .rewrite(
             SegmentRewrite(
                 log, index, missing: Array(missing.ranges), plan(segment, offsets),
-                mayGiveUp ? outcomes(in: offsets) : nil))
+                mayGiveUp: mayGiveUp && copiedEndOffset == .zero, mayGiveUp ? outcomes(in: offsets) : nil))
     }
 
     /// Only sealed segments are swapped. An empty one cannot be sealed, and just gets new files.
@@ -121,8 +124,8 @@ public final class LogRepair {
     }
 
     private func outcomes(in offsets: Range<Offset>) -> SegmentRewrite.Outcomes? {
-        guard log.integrity.leftovers.doubtfulOffset == nil else { return nil }
-        let aborted = try? log.abortedTransactions(from: offsets.lowerBound, upTo: offsets.upperBound)
+        if log.hasDoubtfulProducers { return nil }
+        let aborted = try? log.indexedAborts(from: offsets.lowerBound, upTo: offsets.upperBound, .blocking)
         var open: [ProducerID: Offset] = [:]
         for entry in log.producerEntries { open[entry.producerID] = entry.currentTransactionFirstOffset }
         return SegmentRewrite.Outcomes(aborted: aborted, open: open)
@@ -132,6 +135,13 @@ public final class LogRepair {
     /// - Parameter then: is called on the lane when that is durable, or else with the reason why not.
     public func commit(_ rewrite: SegmentRewrite, then: @escaping (_ failure: String?) -> Void) {
         guard var group = rewrite.result else { return then("the new segment is incomplete") }
+        invariant(
+            log.integrity.isRepairing && rewrite.plan.partition == log.partition
+                && group.nextBaseOffset == position,
+            "segment \(group.baseOffset) is not the one that \(log.path) is repairing")
+        if rewrite.keepsLogFile { return swapIndexes(group, rewrite, then) }
+        invariant(
+            group.byteCount > 0, "an empty file would replace segment \(group.baseOffset) of \(log.path)")
         // As after compaction, an old producer snapshot could wait for a marker that the copy lacks.
         if group.baseOffset < copiedEndOffset { group.isRepair = false }
         // The other copy may be less compacted. A crash must forget neither that nor the leftovers.
@@ -143,7 +153,7 @@ public final class LogRepair {
         }
         checkpoints?.update(log.partition) { [log] offsets in
             offsets.firstDirtyOffset = offsets.firstDirtyOffset.map { min($0, log.firstDirtyOffset) }
-            offsets.inventory?.leftovers = log.integrity.leftovers
+            offsets.inventory?.leftovers = log.owedRepairs
         }
         // `then` receives the error.
         try? log.startFileWork("checkpoint", { [checkpoints] _ in try checkpoints?.write() }) {
@@ -166,6 +176,19 @@ public final class LogRepair {
                 noteRepaired(rewrite.health, path: log.place.filePath(.log, group.baseOffset))
             }
             then(failure)
+        }
+    }
+
+    private func swapIndexes(
+        _ group: CleanedGroup, _ rewrite: SegmentRewrite, _ then: @escaping (String?) -> Void
+    ) {
+        log.afterFileWork { [self] in
+            IndexSwap.start(group, of: rewrite.plan, in: log) { [self] failure in
+                if failure == nil {
+                    noteRepaired(rewrite.health, path: log.place.filePath(.log, group.baseOffset))
+                }
+                log.afterFileWork { then(failure) }
+            }
         }
     }
 
@@ -195,6 +218,7 @@ public final class LogRepair {
     ///   - obstacle: why damage remains, if it does.
     ///   - hasNoCopy: all other copies lack the records too.
     public func end(obstacle: String?, hasNoCopy: Bool) {
+        invariant(log.integrity.isRepairing, "the repair of \(log.path) ends twice")
         log.cancelCleaning()
         log.integrity.isRepairing = false
         log.fileWork.endStep()
@@ -205,10 +229,21 @@ public final class LogRepair {
         } catch {
             obstacle = "\(log.suspect(error))"
         }
+        if !log.lacksRecords, !log.hasDoubtfulProducers { checkDoubtfulIndexesAgain() }
         let isWhole = log.damagedParts.isEmpty
         log.integrity.obstacle = isWhole ? nil : obstacle
         log.integrity.hasNoCopy = !isWhole && hasNoCopy
         if isWhole { log.cleaning.noteRepaired() }
+    }
+
+    /// A check cannot confirm a transaction index while earlier batches are damaged, perhaps unnoticed. So
+    /// the next attempt checks the earlier segments too.
+    private func checkDoubtfulIndexesAgain() {
+        let last = log.segments.all.lastIndex {
+            $0.health.hasDoubtfulAborts && !$0.health.isSuspect && !$0.health.isDamaged
+        }
+        guard let last else { return }
+        for segment in log.segments.all[...last] { segment.health.isSuspect = true }
     }
 
     /// Replaces the producer state that was derived while batches were missing. Waits for the disk.
@@ -223,7 +258,7 @@ public final class LogRepair {
         try log.rebuildProducers(upTo: log.logEndOffset)
         log.integrity.leftovers.doubtfulOffset = nil
         // A check finds out whether their transaction indexes are right.
-        for segment in log.segments.all where segment.baseOffset > offset {
+        for segment in log.segments.all where segment.baseOffset >= offset {
             segment.health.hasDoubtfulAborts = true
             segment.health.revision += 1
             segment.suspect()

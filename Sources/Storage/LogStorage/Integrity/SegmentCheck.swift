@@ -14,6 +14,7 @@ public final class SegmentCheck: @unchecked Sendable {
         var largestTimestamp: TimestampOffset?
         var endsEarly = false
         var wrongEpochCount = 0
+        var hasComparedAborts = false
         var openAtEnd: TransactionTrace.OpenTransactions?
     }
 
@@ -58,7 +59,7 @@ public final class SegmentCheck: @unchecked Sendable {
         cutCount = log.cutCount
         isCompacted = log.configuration.cleanupPolicy.contains(.compact)
         indexInterval = log.configuration.indexIntervalByteCount
-        lacksHistory = log.lacksRecords || log.integrity.leftovers.doubtfulOffset != nil
+        lacksHistory = log.lacksRecords || log.hasDoubtfulProducers
     }
 
     /// The size of the batches to verify.
@@ -102,27 +103,28 @@ public final class SegmentCheck: @unchecked Sendable {
         found.endsEarly = survey.nextOffset < offsets.upperBound
         if found.faults.isEmpty {
             indexes.finishComparing(largest: isSealed ? found.largestTimestamp?.timestamp : nil)
-            found.openAtEnd = try compare(trace, &indexes, pause)
+            try compare(trace, &indexes, &found, pause)
         }
         let epochs = found.wrongEpochCount == 1 ? "a batch has the wrong leader epoch" : nil
         let reason = lossOfName ?? epochs ?? reader.failure.map { "\($0.errno)" }
-        found.defect =
-            defect(of: indexes, found) ?? reason.map { LogDamage(path: file.path, position: 0, reason: $0) }
+        let ofLog = reason.map { LogDamage(path: file.path, position: 0, reason: $0) }
+        // A defect of the log file comes first, because an index is rebuilt without that file.
+        found.defect = (found.faults.isEmpty ? ofLog : nil) ?? defect(of: indexes, found) ?? ofLog
         return found
     }
 
     /// Compares the transaction index with the batches.
-    /// - Returns: the transactions that are open after the segment, if they have become known.
     private func compare(
-        _ trace: TransactionTrace, _ indexes: inout StoredIndexes, _ pause: @escaping PacedReader.Pause
-    ) throws(IOError) -> TransactionTrace.OpenTransactions? {
-        if lacksHistory { return nil }
+        _ trace: TransactionTrace, _ indexes: inout StoredIndexes, _ found: inout Findings,
+        _ pause: @escaping PacedReader.Pause
+    ) throws(IOError) {
+        if lacksHistory { return }
         let usesHistory = trace.hasAborts || source.history.known?.offset == offsets.lowerBound
-        guard var open = usesHistory ? try source.openTransactions(pause) : [:] else { return nil }
+        guard var open = usesHistory ? try source.openTransactions(pause) : [:] else { return }
         if !trace.agrees(indexes.transactions, with: trace.replay(&open), exactly: health.hasDoubtfulAborts) {
             indexes.defects[.transactionIndex] = "the index does not match the transaction markers"
         }
-        return usesHistory ? open : nil
+        (found.hasComparedAborts, found.openAtEnd) = (true, usesHistory ? open : nil)
     }
 
     private func defect(of indexes: StoredIndexes, _ found: Findings) -> LogDamage? {
@@ -155,6 +157,12 @@ public final class SegmentCheck: @unchecked Sendable {
         do { found = try outcome.get() } catch { throw LogError(reading: error) }
         // Compaction may have replaced the earlier segments that the transactions were read from.
         if found.defect != nil, log.cutCount != cutCount { return false }
+        // Scans skip the faults in this order.
+        invariant(
+            zip(found.faults, found.faults.dropFirst()).allSatisfy {
+                $0.positions.upperBound <= $1.positions.lowerBound
+            },
+            "the faults of \(segment.filePath) overlap")
         report(found, log.directory.ledger)
         segment.health.isSuspect = segment.health.isSuspect && !health.isSuspect
         (segment.health.faults, segment.health.defect) = (found.faults, found.defect)
@@ -166,7 +174,7 @@ public final class SegmentCheck: @unchecked Sendable {
             log.place.onSuspicion?()
         } else {
             segment.health.digests = found.digests
-            if !lacksHistory { segment.health.hasDoubtfulAborts = false }
+            if found.hasComparedAborts { segment.health.hasDoubtfulAborts = false }
             if isSealed { segment.knownLargestTimestamp = found.largestTimestamp }
         }
         if found.faults.isEmpty { segment.health.mayEndEarly = found.endsEarly }

@@ -37,8 +37,8 @@ struct SegmentHealth {
 
     var isDamaged: Bool { !faults.isEmpty || defect != nil }
 
-    /// Whether a doubtful transaction index is about to be checked or rewritten.
-    var awaitsAborts: Bool { hasDoubtfulAborts && (isSuspect || defect != nil) }
+    /// Whether the file may have been removed, so that an open descriptor is the only way to its records.
+    var needsOpenFile: Bool { isSuspect || defect != nil }
 }
 
 extension LogSegment {

@@ -4,7 +4,7 @@ public import SystemIO
 
 /// Writes the replacement of a damaged segment: its valid batches, those that other copies supply, and new
 /// indexes. `LogRepair` creates it and swaps the result in as compaction does, so the old segment stays until
-/// the new one is complete and durable.
+/// the new one is complete and durable. If only an index is damaged, it writes only the indexes.
 ///
 /// Its methods wait for the disk, and may run on any one thread at a time.
 public final class SegmentRewrite: @unchecked Sendable {
@@ -36,6 +36,10 @@ public final class SegmentRewrite: @unchecked Sendable {
     let health: SegmentHealth
     private let source: SegmentSource
     private let throttle: DiskThrottle
+    private var space: RepairSpace
+    private let mayGiveUp: Bool
+    /// Whether the log file is intact, so that only its indexes are replaced.
+    private(set) var keepsLogFile: Bool
     /// Nil if the producer state was derived without the damaged batches.
     private let outcomes: Outcomes?
     /// Whether the old transaction index is right for the new segment, provided that it matches its digest.
@@ -60,12 +64,21 @@ public final class SegmentRewrite: @unchecked Sendable {
     public private(set) var copiedByteCount = 0
 
     private static let bufferByteCount = 256 << 10
+    /// The size of a batch with a commit or abort marker.
+    private static let markerByteCount = 78
 
     /// - Parameter missing: the offsets to take from other copies, in ascending order.
     init(
         _ log: PartitionLog, _ index: Int, missing: [Range<Offset>], _ plan: CleanerPlan,
-        _ outcomes: Outcomes?
+        mayGiveUp: Bool, _ outcomes: Outcomes?
     ) {
+        // Journals and recovery rely on the positions in the files above the recovery point.
+        invariant(
+            index < log.segments.count - 1
+                && log.endOffset(ofSegment: index) <= log.checkpointedRecoveryPoint,
+            "a rewrite of \(log.segments[index].filePath) above the recovery point")
+        self.mayGiveUp = mayGiveUp
+        space = RepairSpace(log.directory, log.configuration)
         self.plan = plan
         self.missing = missing
         replaced = missing
@@ -73,8 +86,11 @@ public final class SegmentRewrite: @unchecked Sendable {
         health = log.segments[index].health
         source = SegmentSource(log, index)
         throttle = DiskThrottle(bytesPerSecond: nil, timeSource: log.lane.scanContext.timeSource) { _ in }
+        let known = log.segments[index].health
+        keepsLogFile =
+            missing.isEmpty && known.faults.isEmpty && known.defect?.path != log.segments[index].filePath
         mayKeepTransactions =
-            log.integrity.leftovers == RepairLeftovers() && health.defect == nil
+            log.owedRepairs == RepairLeftovers() && known.defect == nil
             && !log.configuration.cleanupPolicy.contains(.compact)
         trace = TransactionTrace(logStartOffset: source.history.logStartOffset)
         nextOffset = source.offsets.lowerBound
@@ -86,15 +102,21 @@ public final class SegmentRewrite: @unchecked Sendable {
     /// Copies the segment's own batches up to the first offset that is wanted.
     /// - Parameter pause: as for `SegmentCheck.run`.
     public func begin(pause: @escaping (_ byteCount: Int, _ nanoseconds: UInt64) -> Bool) throws {
+        invariant(output == nil && result == nil, "a rewrite in \(plan.path) begins twice")
         self.pause = pause
+        let (file, lossOfName) = try source.open()
+        if try lossOfName != nil || file?.byteCount() != source.byteCount { keepsLogFile = false }
+        try admit(1)
         let gate = CleaningGate(cancellation: plan.cancellation, throttle: throttle)
         output = Output(
-            try .create(plan, baseOffset: nextOffset, bufferByteCount: Self.bufferByteCount, gate: gate))
+            try .create(
+                plan, baseOffset: nextOffset, bufferByteCount: Self.bufferByteCount, gate: gate,
+                keepsLogFile: keepsLogFile))
         let indexes = try StoredIndexes(source.place, nextOffset)
         if indexes.digests.transactions == health.digests?.transactions {
             keptTransactions = indexes.transactions
         }
-        if let file = try source.open().file {
+        if let file {
             own = try SegmentSurvey(
                 source.reader(file, pause), offsets: source.offsets, byteCount: source.byteCount)
             let resumptions = Set(health.faults.map(\.positions.upperBound))
@@ -107,6 +129,7 @@ public final class SegmentRewrite: @unchecked Sendable {
     /// log that has diverged from this one, are left out: `wanted` then stays as it is.
     public func take(_ supply: Supply) throws {
         guard let wanted else { return }
+        invariant(output != nil, "a rewrite in \(plan.path) is not running")
         let reached: Offset
         switch supply {
         case .batches(let batches): reached = try append(batches, for: wanted)
@@ -156,7 +179,19 @@ public final class SegmentRewrite: @unchecked Sendable {
             || header.partitionLeaderEpoch == source.epochs.epoch(after: header.baseOffset)
     }
 
+    /// Throws unless the disk has room for more bytes. New indexes only take the place of the old ones.
+    private func admit(_ byteCount: Int) throws {
+        if keepsLogFile { return }
+        let (size, written) = (output?.writer.byteCount ?? 0, output?.writer.writtenByteCount ?? 0)
+        try space.admit(size + Int64(byteCount), expected: source.byteCount, written: written)
+    }
+
     private func append(_ batch: BufferSlice, _ header: RecordBatchHeader) throws {
+        invariant(
+            header.baseOffset >= nextOffset && header.nextOffset <= source.offsets.upperBound
+                && header.byteCount == batch.byteCount,
+            "batch \(header.baseOffset) does not fit at \(nextOffset) of \(source.offsets) in \(plan.path)")
+        try admit(header.byteCount)
         try output?.writer.append(batch.bytes, header)
         try trace.note(header) { batch }
         nextOffset = header.nextOffset
@@ -177,6 +212,7 @@ public final class SegmentRewrite: @unchecked Sendable {
             guard header.baseOffset >= skipsUpTo, !isReplaced(header),
                 let batch = try own?.bytes(of: header, at: position)
             else { continue }
+            guard header.baseOffset >= nextOffset else { throw newDamage }
             if !health.hasForeignEpochs, !source.epochs.accepts(header) {
                 var bytes = batch.buffer.mutableBytes(batch.range)
                 let epoch = source.epochs.epoch(at: header.baseOffset) ?? .none
@@ -191,17 +227,27 @@ public final class SegmentRewrite: @unchecked Sendable {
         replaced.contains { $0.overlaps(header.baseOffset..<header.nextOffset) }
     }
 
+    private var newDamage: LogError {
+        .corrupt(
+            path: source.place.filePath(.log, source.offsets.lowerBound), position: -1,
+            reason: "more damage has appeared")
+    }
+
     private func finish() throws {
-        let path = source.place.filePath(.log, source.offsets.lowerBound)
+        invariant(
+            missing.isEmpty && held == nil, "a segment of \(plan.path) would end early, at \(nextOffset)")
         try own?.finish { [health] _ in health.mayEndEarly }
         // Damage that is newer than the check would silently become a gap.
         let gaps = own?.faults.map(\.offsets) ?? [source.offsets]
         for gap in gaps where !gap.isEmpty {
             if health.faults.contains(where: { gap.clamped(to: $0.offsets) == gap }) { continue }
-            throw LogError.corrupt(path: path, position: -1, reason: "more damage has appeared")
+            throw newDamage
         }
+        if keepsLogFile, output?.writer.byteCount != source.byteCount { throw newDamage }
         // A segment that ends before the next one would count as damaged.
-        if nextOffset < source.offsets.upperBound { try appendEmptyBatch(before: source.offsets.upperBound) }
+        if !keepsLogFile, nextOffset < source.offsets.upperBound {
+            try appendEmptyBatch(before: source.offsets.upperBound)
+        }
         var aborted = mayKeepTransactions ? keptTransactions : nil
         if aborted == nil {
             var open = trace.hasAborts ? try openTransactions() : [:]
@@ -238,8 +284,14 @@ public final class SegmentRewrite: @unchecked Sendable {
     /// Leaves a gap. Markers may be among the lost batches, and a transaction without one would stay open on
     /// each new replica. So transactions that have ended get new markers in the gap.
     private func giveUp(_ lost: Range<Offset>) throws {
+        invariant(mayGiveUp, "\(lost) of \(plan.path) would be given up without an order")
+        invariant(
+            !lost.isEmpty && RangeSet(lost).isSubset(of: RangeSet(health.faults.map(\.offsets))),
+            "\(lost) of \(plan.path) would be given up, but is not damaged")
         lostRanges.append(lost)
         mayKeepTransactions = false
+        // A guessed abort would hide the intact records of a transaction that is committed later.
+        if try isOneDataBatch(lost) { return }
         var open = try openTransactions()
         trace.replay(&open)
         // A transaction that was still open after the segment has its marker in a later one.
@@ -267,6 +319,25 @@ public final class SegmentRewrite: @unchecked Sendable {
             try append(builder)
             offset = nextOffset
         }
+    }
+
+    /// Whether the damaged bytes are one batch that is no marker. Its header has no valid checksum, so it
+    /// counts only if it agrees with the valid batches on both sides.
+    private func isOneDataBatch(_ lost: Range<Offset>) throws -> Bool {
+        guard let fault = health.faults.first(where: { $0.offsets == lost }),
+            let file = try source.open().file
+        else { return false }
+        let reader = source.reader(file, pause)
+        let buffer = reader.buffer
+        let count = try reader.read(
+            into: buffer, 0..<RecordBatchHeader.byteCount, at: fault.positions.lowerBound)
+        guard let header = try? RecordBatchHeader(parsing: buffer.bytes(0..<count)) else {
+            return false
+        }
+        return header.baseOffset == lost.lowerBound
+            && Int64(header.lastOffsetDelta) + 1 == lost.upperBound - lost.lowerBound
+            && header.byteCount == fault.positions.count && !header.attributes.isControl
+            && header.byteCount != Self.markerByteCount
     }
 
     /// The outcome of a transaction that is open where `lost` begins; nil if it needs no marker there. An

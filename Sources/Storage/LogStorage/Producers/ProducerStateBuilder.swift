@@ -43,6 +43,12 @@ struct ProducerStateBuilder {
                 if lacksBatches, result.doubtfulOffset == nil {
                     result.doubtfulOffset = segments[index].baseOffset
                 }
+                // The file of a segment without any valid batch may be gone.
+                if rebuildFrom == nil,
+                    segments[index].health.faults.first?.positions == 0..<segments[index].byteCount
+                {
+                    continue
+                }
                 let next = index + 1 < segments.count ? segments[index + 1].baseOffset : endOffset
                 try replay(
                     segments[index], from: from, to: min(endOffset, next), rebuildFrom: rebuildFrom,

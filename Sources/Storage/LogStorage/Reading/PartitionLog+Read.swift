@@ -182,7 +182,9 @@ extension PartitionLog {
     private func noteFirstRead(ofSegment index: Int) {
         segments[index].wasRead = true
         // A compacted segment cannot be opened again by its name until its swap has ended.
-        guard index >= 2, !hasFileWork, segments[index - 2].isSealed else { return }
+        guard index >= 2, !hasFileWork, segments[index - 2].isSealed,
+            !segments[index - 2].health.needsOpenFile
+        else { return }
         segments[index - 2].releaseFiles()
         segments[index - 2].wasRead = false
     }
@@ -247,16 +249,24 @@ extension PartitionLog {
     public func abortedTransactions(
         from offset: Offset, upTo upperBound: Offset, access: DiskAccess = .blocking
     ) throws(LogError) -> [AbortedTransaction] {
+        if let found = try indexedAborts(from: offset, upTo: upperBound, access) { return found }
+        if try hasTransactions(from: offset, upTo: upperBound, access) { throw unknownOutcomes }
+        return []
+    }
+
+    /// The aborted transactions that the indexes list for these offsets; nil if an index is in doubt.
+    func indexedAborts(from offset: Offset, upTo upperBound: Offset, _ access: DiskAccess) throws(LogError)
+        -> [AbortedTransaction]?
+    {
         try checkUsable()
-        try checkProducersAreKnown()
+        if hasDoubtfulProducers { return nil }
         var found: [AbortedTransaction] = []
         guard var index = segments.floorIndex(offset) else { return found }
         do {
             while index < segments.count {
-                try checkAbortsAreKnown(in: segments[index])
                 try requireTransactions(ofSegment: index, access)
                 let transactions = segments[index].transactionIndex
-                _ = try transactions.entryCount()
+                if segments[index].mayLackAborts(entryCount: try transactions.entryCount()) { return nil }
                 try segments[index].verify(transactions, .transactionIndex)
                 let isComplete = try transactions.collect(
                     from: offset, upTo: upperBound, into: &found)

@@ -90,11 +90,12 @@ extension PartitionLog {
         guard end <= lastStableOffset else { return nil }
         if let fault = segment.health.faults.first { throw fault.error(path: segment.filePath) }
         try segment.beginRead(access)
+        guard let aborted = try indexedAborts(from: start, upTo: end, access) else { throw unknownOutcomes }
         return ClosedSegment(
             file: try segment.fileForReading(), byteCount: segment.byteCount,
             offsets: segment.baseOffset..<end, lastEpoch: leaderEpoch(at: end - 1) ?? .none,
             createdMilliseconds: segment.createdMilliseconds,
-            abortedTransactions: try abortedTransactions(from: start, upTo: end, access: access),
+            abortedTransactions: aborted,
             producers: producers.entries.compactMap { $0.state(before: end) },
             mayEndEarly: segment.health.mayEndEarly)
     }

@@ -8,6 +8,7 @@ internal import Transport
 /// itself in its `init`, so an entry is nil while its service is switched off.
 struct ServiceHooks {
     var bucket: (any BucketHook)?
+    var mirrors: (any MirrorHook)?
     var queues: (any QueueHook)?
     var history: (any HistoryHook)?
     var tracer: (any RequestTracer)?
@@ -35,6 +36,22 @@ protocol RecordGate: AnyObject {
         done: @escaping (ProduceAnswer?) -> Void)
 }
 
+/// What a copy outside the cluster has for a repair.
+enum CopyReading: Sendable {
+    case batches([UInt8])
+    /// The copy does not have the offset. It may have records again from `resumeOffset` on.
+    case lacking(resumeOffset: Offset?)
+    /// The copy cannot be asked, and so may have the records.
+    case unknown(reason: String)
+}
+
+/// The records of mirrored topics at their source.
+protocol MirrorHook: AnyObject {
+    /// Fetches batches from the one that contains or follows `offset`, with the local leader epochs.
+    /// - Parameter then: called on this lane, unless the lane ends first.
+    func readSource(of partition: TopicPartition, from offset: Offset, then: @escaping (CopyReading) -> Void)
+}
+
 /// The records of tiered topics in the bucket.
 protocol BucketHook: AnyObject {
     var report: RemoteStorageReport { get }
@@ -55,9 +72,8 @@ protocol BucketHook: AnyObject {
     func deleteRecords(of partition: TopicPartition, before offset: Offset)
 
     /// Downloads verified batches, from the one that contains or follows `offset` to the end of its chunk.
-    /// - Parameter then: called in a later turn of this lane; with nil if the bucket does not have them, or
-    ///   cannot be read.
-    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping ([UInt8]?) -> Void)
+    /// - Parameter then: called in a later turn of this lane.
+    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping (CopyReading) -> Void)
 
     /// Checks the objects that this lane is responsible for, one partition at a time. It writes those again
     /// that have a good copy, and health reports the others.

@@ -26,7 +26,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
         /// replicas that are starting or being checked, so health does not show them yet.
         var failureCount = 0
         var isHandingOver = false
-        var giveUps: [GiveUpReply] = []
+        var giveUps: [(isForced: Bool, reply: GiveUpReply)] = []
     }
 
     static var apis: [ServedAPI] { ReadReplicaHandler.served + ScrubHandler.served }
@@ -59,7 +59,25 @@ final class IntegrityService: LaneService, @unchecked Sendable {
         core.logs.onSuspicion = { [weak self] in self?.attend(to: $0, isNews: true) }
     }
 
-    func begin() { scrubber?.begin() }
+    func begin() {
+        scrubber?.begin()
+        observeRemovals { [weak self, lane = core.lane] partition in
+            // In a later turn, because the log may be in the middle of a call.
+            _ = lane.submit { [self] in self?.restoreFolder(of: partition) }
+        }
+    }
+
+    private func observeRemovals(_ handler: @escaping @Sendable (TopicPartition) -> Void) {
+        guard broker.index == 0 else { return }
+        for opened in core.logs.store.directories { opened.directory.removedFiles.observe(handler) }
+    }
+
+    private func restoreFolder(of partition: TopicPartition) {
+        if hasEnded { return }
+        broker.owner(of: partition).perform { owner in
+            if let log = owner.core.logs[partition] { FolderRestoration.start(of: log) }
+        }
+    }
 
     func settingsChanged() { scrubber?.schedulePass() }
 
@@ -78,7 +96,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     func end() {
         hasEnded = true
         scrubber?.end()
-        for reply in exchange(&cases, with: [:]).values.flatMap(\.giveUps) {
+        for (_, reply) in exchange(&cases, with: [:]).values.flatMap(\.giveUps) {
             reply(.failure(CommandRefusal(.brokerNotAvailable, "the broker is stopping")))
         }
     }
@@ -95,13 +113,15 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     }
 
     /// Asks all copies once more, then drops the damaged records of this replica that none of them has.
-    /// - Parameter then: receives the offsets that were dropped.
-    func giveUp(_ partition: TopicPartition, then: @escaping GiveUpReply) {
+    /// - Parameters:
+    ///   - isForced: drops them also if a copy cannot be asked.
+    ///   - then: receives the offsets that were dropped.
+    func giveUp(_ partition: TopicPartition, isForced: Bool = false, then: @escaping GiveUpReply) {
         guard !hasEnded, core.logs[partition] != nil else {
             return then(.failure(CommandRefusal(.replicaNotAvailable, "this broker has no such replica")))
         }
         attend(to: partition)
-        cases[partition]?.giveUps.append(then)
+        cases[partition]?.giveUps.append((isForced, then))
     }
 
     // MARK: Cases
@@ -176,14 +196,17 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     private func repair(_ log: PartitionLog, _ current: Case) {
         let (partition, askedCount) = (log.partition, current.giveUps.count)
         guard !log.damagedParts.isEmpty || log.repairObstacle != nil else { return close(partition) }
-        RepairAttempt(log, broker, givesUp: askedCount > 0) { [self] outcome in
+        invariant(current.stage == .running, "\(partition) is repaired outside of its turn")
+        let loss: RepairAttempt.PermittedLoss =
+            askedCount == 0 ? .nothing : current.giveUps.contains(where: \.isForced) ? .unreachable : .certain
+        RepairAttempt(log, broker, permittedLoss: loss) { [self] outcome in
             if hasEnded { return }
             note(outcome, of: partition, current)
             let replies = current.giveUps.prefix(askedCount)
             current.giveUps.removeFirst(askedCount)
             close(partition)
-            let refusal = outcome.obstacle.map { CommandRefusal(.kafkaStorageError, $0) }
-            for reply in replies { reply(refusal.map { .failure($0) } ?? .success(outcome.lostRanges)) }
+            let refusal = outcome.refusal
+            for (_, reply) in replies { reply(refusal.map { .failure($0) } ?? .success(outcome.lostRanges)) }
         }
         .start()
     }
@@ -211,6 +234,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
 
     /// Ends an attempt, and schedules the next one unless the log is whole or gone.
     private func close(_ partition: TopicPartition) {
+        invariant(runningCount > 0, "the attempt for \(partition) ends twice")
         runningCount -= 1
         defer { startDueCases() }
         guard let current = cases[partition] else { return }
@@ -224,7 +248,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
             }
         } else {
             cases[partition] = nil
-            for reply in current.giveUps { reply(.success([])) }
+            for (_, reply) in current.giveUps { reply(.success([])) }
         }
         publish(partition)
         // A follower that has waited fetches now, and a coordinator that has met the damage loads again.

@@ -5,21 +5,28 @@ internal import NodeLinks
 internal import RecordFormat
 internal import SystemIO
 
-/// Reads the other copies of a partition: its replicas on other brokers, and the bucket.
+/// Reads the other copies of a partition: its replicas on other brokers, the bucket, and a mirror's source.
 struct OtherCopies {
     enum Source: Hashable, CustomStringConvertible {
         case replica(Int32)
         case bucket
+        case mirrorSource
 
-        var description: String { if case .replica(let id) = self { "broker \(id)" } else { "the bucket" } }
+        var description: String {
+            switch self {
+            case .replica(let id): "broker \(id)"
+            case .bucket: "the bucket"
+            case .mirrorSource: "the mirror's source"
+            }
+        }
     }
 
     enum Reply {
         case batches(BufferSlice, purgeMark: Int64, compactedEndOffset: Offset)
         /// The copy does not have the offset. It has records again from `resumeOffset` on, if that is known.
         case lacking(resumeOffset: Offset?)
-        /// The broker is fenced, or its replica is offline.
-        case down
+        /// The copy cannot be asked until an operator acts, and may have the records.
+        case unreachable(String)
         /// Another attempt may succeed.
         case failed(String)
     }
@@ -37,6 +44,7 @@ struct OtherCopies {
     let partition: TopicPartition
     let core: LaneCore
     private let bucket: (any BucketHook)?
+    private let mirrors: (any MirrorHook)?
 
     private static let timeoutMilliseconds: Int64 = 15_000
     /// The last version of Fetch that names topics, and one in which followers serve consumers.
@@ -46,6 +54,7 @@ struct OtherCopies {
         self.partition = partition
         core = broker.core
         bucket = broker.hooks.bucket
+        mirrors = broker.hooks.mirrors
     }
 
     /// The in-sync replicas come first.
@@ -56,8 +65,13 @@ struct OtherCopies {
     }
 
     var sources: [Source] {
-        replicas.map { .replica($0) }
-            + (bucket != nil && core.logs[partition]?.isTiered == true ? [.bucket] : [])
+        var sources = replicas.map { Source.replica($0) }
+        guard let log = core.logs[partition] else { return sources }
+        if log.isTiered || CommittedLog(partition, core.metadata) != nil { sources.append(.bucket) }
+        if let id = log.topicID, core.metadata.mirrors.topics[id]?.stage.follows == true {
+            sources.append(.mirrorSource)
+        }
+        return sources
     }
 
     /// Asks the replicas in turn until one is intact.
@@ -85,23 +99,29 @@ struct OtherCopies {
 
     /// Reads batches from the one that contains or follows `offset`.
     func read(_ source: Source, from offset: Offset, then: @escaping (Reply) -> Void) {
-        func reply(_ bytes: [UInt8], _ mark: Int64, _ compactedEnd: Offset) -> Reply {
-            bytes.isEmpty
-                ? .lacking(resumeOffset: nil)
-                : .batches(
-                    BufferSlice(IOBuffer(copying: bytes)), purgeMark: mark, compactedEndOffset: compactedEnd)
-        }
-        guard case .replica(let id) = source else {
-            bucket?.readCopy(of: partition, from: offset) { then(reply($0 ?? [], 0, .zero)) }
-            return
-        }
-        ask(id, offset, byteCount: Int32(ReadReplicaHandler.byteLimit)) { response in
-            switch response.errorCode {
-            case .none: then(reply(response.batches, response.purgeMark, response.compactedEndOffset))
-            case .corruptMessage, .offsetOutOfRange:
-                then(.lacking(resumeOffset: response.resumeOffset > offset ? response.resumeOffset : nil))
-            case .replicaNotAvailable: then(.down)
-            default: then(.failed(response.errorCode.name))
+        let unused = Reply.unreachable("is not set up on this broker")
+        switch source {
+        case .replica(let id):
+            let throttle = RepairThrottle(.receiving, partition, core)
+            throttle.wait {
+                ask(id, offset, byteCount: Int32(throttle.byteLimit)) { response in
+                    throttle.record(response.batches.count)
+                    then(Reply(response, at: offset))
+                }
+            }
+        case .bucket:
+            guard let bucket else { return then(unused) }
+            bucket.readCopy(of: partition, from: offset) {
+                then(Reply($0, at: offset, compactedEndOffset: .zero))
+            }
+        case .mirrorSource:
+            guard let mirrors else { return then(unused) }
+            // The source does not say what it has purged.
+            let end =
+                core.logs[partition]?.configuration.cleanupPolicy.contains(.compact) == true
+                ? Offset(.max) : .zero
+            mirrors.readSource(of: partition, from: offset) {
+                then(Reply($0, at: offset, compactedEndOffset: end))
             }
         }
     }
@@ -145,8 +165,41 @@ struct OtherCopies {
             if first > offset, core.logs[partition]?.configuration.cleanupPolicy.contains(.compact) == false {
                 (response.errorCode, response.resumeOffset) = (.corruptMessage, first)
             }
+            // Consumers get nothing above the high watermark, although the broker may have the records.
+            if data.errorCode == .none, bytes.isEmpty, offset >= data.highWatermark {
+                response.errorCode = .replicaNotAvailable
+            }
             response.batches = bytes
             then(response)
+        }
+    }
+}
+
+extension OtherCopies.Reply {
+    fileprivate init(
+        _ reading: CopyReading, at offset: Offset, purgeMark: Int64 = 0, compactedEndOffset: Offset
+    ) {
+        switch reading {
+        case .batches(let bytes) where bytes.isEmpty: self = .lacking(resumeOffset: nil)
+        case .batches(let bytes):
+            self = .batches(
+                BufferSlice(IOBuffer(copying: bytes)), purgeMark: purgeMark,
+                compactedEndOffset: compactedEndOffset)
+        case .lacking(let resumeOffset):
+            self = .lacking(resumeOffset: resumeOffset.flatMap { $0 > offset ? $0 : nil })
+        case .unknown(let reason): self = .unreachable("cannot be asked (\(reason))")
+        }
+    }
+
+    fileprivate init(_ response: ReadReplicaResponse, at offset: Offset) {
+        switch response.errorCode {
+        case .none, .corruptMessage, .offsetOutOfRange:
+            self.init(
+                response.errorCode == .none
+                    ? .batches(response.batches) : .lacking(resumeOffset: response.resumeOffset),
+                at: offset, purgeMark: response.purgeMark, compactedEndOffset: response.compactedEndOffset)
+        case .replicaNotAvailable: self = .unreachable("is down")
+        default: self = .failed(response.errorCode.name)
         }
     }
 }

@@ -17,22 +17,36 @@ enum ReadReplicaHandler {
             guard context.core.knows(partition) else {
                 return context.respond(ReadReplicaResponse(errorCode: .unknownTopicOrPartition))
             }
-            answer(request, partition, context)
+            let throttle = RepairThrottle(.sending, partition, context.core)
+            var limited = request
+            limited.maxBytes = min(request.maxBytes, Int32(throttle.byteLimit))
+            throttle.wait(atMost: request.maxBytes > 0 ? longestPauseMilliseconds : 0) {
+                answer(limited, partition, throttle, context)
+            }
         }
     ]
 
     /// The most bytes of a response beyond its first batch, because the lane copies them.
     static let byteLimit = 1 << 20
+    /// The repairs of a lane share a connection, and their pauses together must stay below its time-out.
+    private static let longestPauseMilliseconds: Int64 = 3_000
+    /// Longer than the pause between two attempts, so that a purge can spoil only the first of them.
+    private static let purgePauseMilliseconds: UInt64 = 60_000
 
     private static func answer(
-        _ request: ReadReplicaRequest, _ partition: TopicPartition, _ context: RequestContext
+        _ request: ReadReplicaRequest, _ partition: TopicPartition, _ throttle: RepairThrottle,
+        _ context: RequestContext
     ) {
         context.broker.gatherFromLogs(
             [partition], partition: { $0 },
             failed: { _ in ReadReplicaResponse(errorCode: .kafkaStorageError) },
             work: { owner, partition, access throws(ReplicaError) in
                 try read(request, partition, owner.core, access)
-            }, done: { context.respond($0[0]) })
+            },
+            done: {
+                throttle.record($0[0].batches.count)
+                context.respond($0[0])
+            })
     }
 
     private static func read(
@@ -51,9 +65,10 @@ enum ReadReplicaHandler {
         } else if request.offset >= log.writtenEndOffset {
             response.errorCode = .offsetOutOfRange
         } else {
+            log.deferPurging(forMilliseconds: purgePauseMilliseconds)
             do throws(LogError) {
                 let found = try log.read(
-                    from: request.offset, maximumByteCount: min(Int(request.maxBytes), byteLimit),
+                    from: request.offset, maximumByteCount: Int(request.maxBytes),
                     limit: .logEnd, access: access.verifying)
                 guard let slice = found.slice else { return response }
                 let batches = try LogMove.bytes(of: slice)

@@ -1,17 +1,42 @@
 internal import Base
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
+internal import RaftController
 internal import RecordFormat
 internal import SystemIO
 internal import Transport
 
 /// Drives one `LogRepair`: runs its rewrites on a worker, and brings them the batches of other copies.
 final class RepairAttempt {
+    /// The damaged records that an operator gives up.
+    enum PermittedLoss {
+        case nothing
+        /// Records that all copies are known to lack.
+        case certain
+        /// Also records that a copy may have which cannot be asked.
+        case unreachable
+    }
+
     struct Outcome {
         /// Why damage remains.
         var obstacle: String?
         var lostRanges: [Range<Offset>] = []
         var copiedByteCount = 0
+        /// Whether damage remains because a copy could not be asked.
+        var hasUnreachableCopy = false
+
+        /// The response to an operator who has given the records up. Clients do not retry POLICY_VIOLATION.
+        var refusal: CommandRefusal? {
+            guard let obstacle else { return nil }
+            guard hasUnreachableCopy else { return CommandRefusal(.kafkaStorageError, obstacle) }
+            let lost = lostRanges.map { "; \(offsetText($0)) given up" }.joined()
+            return CommandRefusal(
+                .policyViolation,
+                "\(obstacle)\(lost); a copy that cannot be asked may have the records: "
+                    + "restore it, or add --force"
+            )
+        }
     }
 
     /// What the copies have answered for one offset so far.
@@ -19,15 +44,14 @@ final class RepairAttempt {
         var reasons: [String] = []
         /// The first later offset that some copy has.
         var resumeOffset = Offset(.max)
-        var hasAbsentCopy = false
+        var hasUnreachableCopy = false
         var hasFailure = false
     }
 
     private unowned let broker: BrokerLane
     private let repair: LogRepair
     private let copies: OtherCopies
-    /// Whether an operator gives up the records that no running replica has.
-    private let givesUp: Bool
+    private let permittedLoss: PermittedLoss
     private let then: (Outcome) -> Void
     private var sources: [OtherCopies.Source]
     /// Set while the compacted part is copied from one replica, which must purge nothing meanwhile.
@@ -46,9 +70,12 @@ final class RepairAttempt {
     private var log: PartitionLog { repair.log }
 
     /// - Parameter then: called once, on the log's lane, unless that ends first.
-    init(_ log: PartitionLog, _ broker: BrokerLane, givesUp: Bool, then: @escaping (Outcome) -> Void) {
+    init(
+        _ log: PartitionLog, _ broker: BrokerLane, permittedLoss: PermittedLoss,
+        then: @escaping (Outcome) -> Void
+    ) {
         self.broker = broker
-        self.givesUp = givesUp
+        self.permittedLoss = permittedLoss
         self.then = then
         repair = LogRepair(log, in: broker.core.logs)
         copies = OtherCopies(of: log.partition, broker)
@@ -69,8 +96,9 @@ final class RepairAttempt {
         var survey = survey
         guard let (id, state) = survey.lagging.popLast() else {
             // Ranges from replicas that have compacted differently are the last resort.
-            takesPurgedRanges = survey.isComplete || givesUp
+            takesPurgedRanges = survey.isComplete || permittedLoss == .unreachable
             if takesPurgedRanges || offset >= log.compactedEndOffset { return advance() }
+            outcome.hasUnreachableCopy = true
             return finish("no intact in-sync replica of the compacted log answers")
         }
         let end = max(state.compactedEndOffset, log.compactedEndOffset)
@@ -78,7 +106,7 @@ final class RepairAttempt {
             switch reply {
             case .batches: return copyCompactedPart(from: id, state)
             case .lacking: break
-            case .down, .failed: survey.isComplete = false
+            case .unreachable, .failed: survey.isComplete = false
             }
             chooseSource(survey, forDamageAt: offset)
         }
@@ -103,13 +131,13 @@ final class RepairAttempt {
 
     private func finish(_ obstacle: String? = nil) {
         outcome.obstacle = outcome.obstacle ?? obstacle
-        repair.end(obstacle: outcome.obstacle, hasNoCopy: hasNoCopy)
+        repair.end(obstacle: outcome.obstacle, hasNoCopy: hasNoCopy && !outcome.hasUnreachableCopy)
         then(outcome)
     }
 
     private func advance() {
         do throws(LogError) {
-            switch try repair.nextStep(mayGiveUp: givesUp) {
+            switch try repair.nextStep(mayGiveUp: permittedLoss != .nothing) {
             case .done: finish()
             case .awaitFileWork: wait(for: "the disk", then: advance)
             case .awaitCheckpoint:
@@ -164,6 +192,10 @@ final class RepairAttempt {
         _ rest: ArraySlice<OtherCopies.Source>, for wanted: Range<Offset>, _ rewrite: SegmentRewrite,
         _ earlier: Refusals
     ) {
+        // Parts from replicas that have compacted differently could bring a deleted key back.
+        invariant(
+            purgeMark == nil || sources.count == 1, "\(log.partition) mixes the compacted parts of \(sources)"
+        )
         guard let source = rest.first else { return handleLack(of: wanted, rewrite, earlier) }
         copies.read(source, from: wanted.lowerBound) { [self] reply in
             var refusals = earlier
@@ -189,9 +221,9 @@ final class RepairAttempt {
             case .lacking(let resumeOffset):
                 refusals.resumeOffset = min(refusals.resumeOffset, resumeOffset ?? Offset(.max))
                 askNext("lacks it too")
-            case .down:
-                refusals.hasAbsentCopy = true
-                askNext("is down")
+            case .unreachable(let reason):
+                refusals.hasUnreachableCopy = true
+                askNext(reason)
             case .failed(let reason):
                 refusals.hasFailure = true
                 askNext("fails with \(reason)")
@@ -200,13 +232,17 @@ final class RepairAttempt {
     }
 
     private func handleLack(of wanted: Range<Offset>, _ rewrite: SegmentRewrite, _ refusals: Refusals) {
-        let isCertain = !refusals.hasFailure && purgeMark == nil
-        if givesUp, isCertain {
+        invariant(
+            refusals.reasons.count == sources.count,
+            "only \(refusals.reasons.count) of \(sources) were asked for \(wanted) of \(log.partition)")
+        let isFinal = !refusals.hasFailure && purgeMark == nil
+        let isCertain = isFinal && !refusals.hasUnreachableCopy
+        if permittedLoss == .certain && isCertain || permittedLoss == .unreachable && isFinal {
             let end = min(refusals.resumeOffset, wanted.upperBound)
             return run(
                 rewrite, { _ in try rewrite.take(.loss(upTo: end)) }, then: { [self] in feed(rewrite) })
         }
-        if isCertain, !refusals.hasAbsentCopy { hasNoCopy = true }
+        if isCertain { hasNoCopy = true } else if isFinal { outcome.hasUnreachableCopy = true }
         let reasons = refusals.reasons.isEmpty ? ["the partition has no other replica"] : refusals.reasons
         abandon(rewrite, "no copy of offset \(wanted.lowerBound): \(reasons.joined(separator: ", "))")
     }

@@ -15,7 +15,8 @@ enum ScrubHandler {
             switch ScrubOperation(rawValue: request.operation) {
             case .describe: describe(request, context)
             case .start: start(request, context)
-            case .giveUp: giveUp(request, context)
+            case .giveUp: giveUp(request, isForced: false, context)
+            case .giveUpByForce: giveUp(request, isForced: true, context)
             case nil:
                 refuse(CommandRefusal(.invalidRequest, "there is no operation \(request.operation)"), context)
             }
@@ -52,7 +53,7 @@ enum ScrubHandler {
         describe(request, context)
     }
 
-    private static func giveUp(_ request: ScrubRequest, _ context: RequestContext) {
+    private static func giveUp(_ request: ScrubRequest, isForced: Bool, _ context: RequestContext) {
         guard context.allowsOnCluster(.alter) else { return DeniedRequest.answer(request, .alter, context) }
         // Records disappear, so the caller also needs the permission of DeleteRecords.
         guard context.allows(.delete, .topic, request.topic) else {
@@ -64,7 +65,7 @@ enum ScrubHandler {
             return refuse(CommandRefusal(.unknownTopicOrPartition, "there is no such partition"), context)
         }
         context.broker.ask(partition, lost: Result<[Range<Offset>], CommandRefusal>.failure(stopping)) {
-            $0.service(IntegrityService.self).giveUp(partition, then: $1)
+            $0.service(IntegrityService.self).giveUp(partition, isForced: isForced, then: $1)
         } done: { result in
             switch result {
             case .failure(let refusal): refuse(refusal, context)

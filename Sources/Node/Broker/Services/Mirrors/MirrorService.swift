@@ -20,12 +20,15 @@ final class MirrorService: LaneService {
     private let throttles: Locked<NameDictionary<ReplicationThrottle>>
     /// Kept until the metadata change.
     private var views: NameDictionary<MirrorView> = [:]
+    private let repairs: SourceRepairs
     private var hasEnded = false
 
     init?(_ broker: BrokerLane) {
         self.broker = broker
         throttles =
             broker.index == 0 ? Locked([:]) : broker.siblings.first.service(MirrorService.self).throttles
+        repairs = SourceRepairs(broker)
+        broker.hooks.mirrors = repairs
     }
 
     func begin() { supervise() }
@@ -38,6 +41,7 @@ final class MirrorService: LaneService {
 
     func end() {
         hasEnded = true
+        repairs.end()
         for mirror in exchange(&mirrors, with: [:]).values { mirror.end() }
         for supervisor in exchange(&supervisors, with: [:]).values { supervisor.end() }
     }

@@ -120,6 +120,10 @@ final class MirroredPartition {
         if let since = fetcher?.throttledSince, now - since >= Self.graceTime {
             lasting = "a quota of the source holds the mirror's fetches back"
         }
+        // A promotion waits for the state `copying`.
+        if leader.log.lacksRecords {
+            (state, lasting) = (.retrying, "the copy has damaged records; see dmq cluster scrub --status")
+        }
         if isPaused || !stage.follows { state = .idle }
         if stopReason != nil { state = .stopped }
         let age = finalLagMilliseconds ?? lag.age(at: now).wholeMilliseconds

@@ -38,6 +38,7 @@ final class SourceCluster {
         }
     }
 
+    var bootstrapCount: Int { bootstrap.count }
     var timeoutMilliseconds: Int64 { Int64(broker.core.settings[BrokerSettings.mirrorTimeoutMilliseconds]) }
 
     /// Whether these connections are right for a later definition of the mirror.

@@ -54,10 +54,7 @@ struct SegmentRepair {
         service.storage.run(.uploads, for: core.lane) { [segment, isActive] storage -> Bool in
             guard !sources.isEmpty, let committed, committed.manifest.lists(segment) else { return false }
             let keys = committed.keys
-            // If all segments are gone, the cluster's description shows that this is the right store.
-            if (try? storage.reader.checkShared(committed.manifest, keys, archive: archive)) == nil {
-                try storage.reader.checkShared(RemoteManifest(), keys, archive: archive)
-            }
+            try storage.reader.checkSharedAfterLoss(committed.manifest, keys, archive: archive)
             try storage.writer.repair(segment, from: sources, keys, chunkByteCount: chunkByteCount) { count in
                 storage.paceUpload(count, clock) { isActive.withLock { $0 } }
             }

@@ -1,8 +1,10 @@
 internal import Base
+internal import ClusterMetadata
 internal import KafkaProtocol
 internal import NodeLinks
 internal import ObjectStore
 internal import RecordFormat
+internal import RemoteLog
 internal import Replication
 internal import Settings
 
@@ -18,13 +20,26 @@ extension TieringService: BucketHook {
 
     func wait(_ reader: AnyObject, _ wake: @escaping () -> Void) { reads.wait(reader, wake) }
 
-    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping ([UInt8]?) -> Void) {
-        let committed = CommittedLog(partition, core.metadata)
-        storage.run(.reads, for: core.lane) { storage -> [UInt8]? in
-            guard let committed, committed.manifest.phase == .live else { return nil }
-            return try storage.reader.batches(from: offset, in: committed.manifest, committed.keys)
+    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping (CopyReading) -> Void) {
+        let (committed, archive) = (
+            CommittedLog(partition, core.metadata), core.metadata.remoteLogs.archive ?? ""
+        )
+        storage.run(.reads, for: core.lane) { storage -> CopyReading in
+            guard let committed, committed.manifest.phase == .live else { return .lacking(resumeOffset: nil) }
+            let (manifest, keys, reader) = (committed.manifest, committed.keys, storage.reader)
+            do throws(ObjectStoreError) {
+                return .batches(try reader.batches(from: offset, in: manifest, keys) ?? [])
+            } catch {
+                guard error.kind == .notFound || error.kind == .damaged else { throw error }
+                // A wrong bucket, or a folder that is not mounted, lacks the object too.
+                try reader.checkSharedAfterLoss(manifest, keys, archive: archive)
+                return .lacking(resumeOffset: try reader.endOfDamage(at: offset, in: manifest, keys))
+            }
         } then: { result in
-            then(try? result.get())
+            switch result {
+            case .success(let reading): then(reading)
+            case .failure(let error): then(.unknown(reason: error.description))
+            }
         }
     }
 
