@@ -66,7 +66,8 @@ public final class LogManager: RecoveryPointKeeper {
     /// Raises the recovery point above damage that only the journal has shown to be more than a torn tail.
     /// The journal is gone, so another crash would cut the log there, with all records appended since.
     private func checkpointDamage(of log: PartitionLog) throws(LogError) {
-        guard log.checkpointedRecoveryPoint < log.logEndOffset else { return }
+        // Doubt is stored at once too, because the next start would trust the rebuilt indexes.
+        guard log.checkpointedRecoveryPoint < log.logEndOffset || log.hasDoubtfulProducers else { return }
         do throws(LogError) {
             let point = try log.prepareCheckpoint()
             note(point, of: log)

@@ -111,6 +111,7 @@ struct CheckpointPart {
     }
 
     fileprivate mutating func sync() {
+        directory.removedFiles.checkFolder(of: log.partition)
         do throws(IOError) {
             try offsets?.sync()
             try times?.sync()

@@ -134,6 +134,7 @@ final class LogDeletions {
         var failure: IOError?
         do throws(IOError) {
             for rename in renames {
+                try directory.removedFiles.restoreFolder(rename.path)
                 try directory.fileSystem.rename(rename.path, to: rename.target)
                 count += 1
             }

@@ -385,6 +385,8 @@ final class LogSegment {
         try openedOffsetIndex?.seal(deferring: syncs)
         try openedTimeIndex?.seal(deferring: syncs)
         try transactionIndex.seal(deferring: syncs)
+        // From now on the entries come from the file, which may be damaged or gone.
+        health.verifiedIndexes &= ~LogFileKind.transactionIndex.indexBit
         dropUnreadableIndexes()
     }
 
@@ -445,7 +447,7 @@ final class LogSegment {
     /// thousands of segments keeps only those in use open.
     func releaseUnused() {
         if !wasRead {
-            if isSealed { releaseFiles() }
+            if isSealed, !health.needsOpenFile { releaseFiles() }
             distrustOffsets()
         }
         wasRead = false
