@@ -225,7 +225,7 @@ struct LogRepairTests {
         let result = await #expect(processExitsWith: .failure, observing: [\.standardErrorContent]) {
             try LogRepairTests().giveUpUnasked()
         }
-        #expect(
-            String(decoding: result?.standardErrorContent ?? [], as: UTF8.self).contains("without an order"))
+        let message = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
+        #expect(message.contains("without an order"))
     }
 }

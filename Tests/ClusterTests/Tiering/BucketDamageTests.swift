@@ -131,7 +131,9 @@ import Transport
         func copy(from offset: Int64) throws -> [UInt8]? {
             let node = try follower()
             let found: [[UInt8]] = try call(node.lanes.owner(of: partition), of: node) { service, done in
-                service.readCopy(of: partition, from: Offset(offset)) { done($0.map { [$0] } ?? []) }
+                service.readCopy(of: partition, from: Offset(offset)) {
+                    if case .batches(let bytes) = $0, !bytes.isEmpty { done([bytes]) } else { done([]) }
+                }
             }
             return found.first
         }
