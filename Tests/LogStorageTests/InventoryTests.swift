@@ -177,6 +177,7 @@ struct InventoryTests {
         var failure: String?
         repair.commit(rewrite) { failure = $0 }
         repair.end(obstacle: failure, hasNoCopy: false)
+        while failure == nil, let offset = try log(node).firstSuspectOffset { try check(node, at: offset) }
         return failure == nil
     }
 }

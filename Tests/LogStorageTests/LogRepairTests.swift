@@ -212,6 +212,14 @@ struct LogRepairTests {
         Issue.record("the repair never ends")
     }
 
+    @Test("the source of a repair defers its purges for a limited time")
+    func purgesAgain() throws {
+        try log.deferPurging(forMilliseconds: 1000)
+        #expect(try !log.mayPurge)
+        node.clock.advance(milliseconds: 1000)
+        #expect(try log.mayPurge)
+    }
+
     private func giveUpUnasked() throws {
         _ = try loseMarker(isAbort: true)
         guard case .rewrite(let rewrite) = try LogRepair(log, in: node.manager).nextStep(mayGiveUp: false)

@@ -99,18 +99,13 @@ struct HinderedRepairTests {
             cluster.damage(segments(cluster, on: 2)[0], on: 2, .bodyBit)
             cluster.simulation.scrub(cluster.servers)
             let (source, log) = (try cluster.log(partition, on: 1), try cluster.log(partition, on: 2))
-            func write(until isDone: () -> Bool) throws {
-                for _ in 0..<150 where !isDone() {
-                    try writer.write(["a", "b", "c", "d"], deleting: "gone \(writer.endOffset)")
-                    cluster.simulation.run(milliseconds: 100)
-                }
-                #expect(isDone())
+            #expect(log.lacksRecords && source.purgedEndOffset > .zero)
+            // These records count against the throttle too.
+            for _ in 0..<60 where log.lacksRecords {
+                try writer.write(["a", "b", "c", "d"], deleting: "gone \(writer.endOffset)")
+                cluster.simulation.run(milliseconds: 600)
             }
-            #expect(log.lacksRecords)
-            try write { !log.lacksRecords }
-            let count = source.purgeCount
-            cluster.simulation.run(milliseconds: 60_000)
-            try write { source.purgeCount > count }
+            try #require(!log.lacksRecords)
             try ScriptedReader(writer).expectWhole()
         }
     }

@@ -47,6 +47,8 @@ struct OtherCopies {
     private let mirrors: (any MirrorHook)?
 
     private static let timeoutMilliseconds: Int64 = 15_000
+    /// New records may use up the whole throttle. A repair still has to read before its source purges again.
+    private static let longestPauseMilliseconds: Int64 = 30_000
     /// The last version of Fetch that names topics, and one in which followers serve consumers.
     private static let fetchVersion: Int16 = 12
 
@@ -103,7 +105,7 @@ struct OtherCopies {
         switch source {
         case .replica(let id):
             let throttle = RepairThrottle(.receiving, partition, core)
-            throttle.wait {
+            throttle.wait(atMost: Self.longestPauseMilliseconds) {
                 ask(id, offset, byteCount: Int32(throttle.byteLimit)) { response in
                     throttle.record(response.batches.count)
                     then(Reply(response, at: offset))

@@ -35,7 +35,7 @@ struct RepairThrottle {
     func record(_ byteCount: Int) { throttle?.record(byteCount, now: core.monotonicTime) }
 
     /// Calls `step` when the rate allows another read, at the latest after `limit` milliseconds.
-    func wait(atMost limit: Int64 = .max, then step: @escaping () -> Void) {
+    func wait(atMost limit: Int64, then step: @escaping () -> Void) {
         guard limit > 0, let pause = throttle?.pause(now: core.monotonicTime) else { return step() }
         let milliseconds = min(pause.wholeMilliseconds, limit)
         core.lane.schedule(afterMilliseconds: milliseconds) { wait(atMost: limit - milliseconds, then: step) }
