@@ -128,18 +128,21 @@ struct FoundSetAside {
     let reportsLoss: Bool
     let batches: [FoundBatch]
 
+    /// The folder of a journal belongs to no single topic.
+    var isOfJournal: Bool { partition?.topic == "dmq-journal" }
+
     static func all(in cluster: ScriptedCluster) -> [FoundSetAside] {
         cluster.servers.flatMap { server in
             let paths = server.disk.allPaths
             return paths.filter { $0.hasSuffix("-stray/set-aside.properties") }.map { path in
                 let folder = LogLayout.parent(of: path)
-                let logs = paths.filter { $0.hasPrefix(folder) && $0.hasSuffix(".log") }
+                let files = paths.filter { $0.hasPrefix(folder + "/") }
                 return FoundSetAside(
                     name: "b\(server.id) \(folder)",
                     partition: LogLayout.parse(directoryName: String(folder.split(separator: "/")[1]))?
                         .partition,
                     reportsLoss: server.disk.lines(of: path).contains("loss=true"),
-                    batches: logs.flatMap { FoundBatch.all(in: server.disk.writtenBytes($0)) })
+                    batches: files.flatMap { FoundBatch.all(in: server.disk.writtenBytes($0)) })
             }
         }
     }

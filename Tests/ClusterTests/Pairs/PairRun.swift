@@ -154,6 +154,12 @@ final class PairRun {
     }
 
     func checkRecords() throws {
+        try cluster.wait("the set-aside folders have their summaries") {
+            cluster.servers.allSatisfy { server in
+                let paths = server.disk.allPaths.filter { $0.contains(".5e7a51de") && $0.contains("-stray/") }
+                return paths.allSatisfy { paths.contains(LogLayout.parent(of: $0) + "/set-aside.properties") }
+            }
+        }
         let folders = FoundSetAside.all(in: cluster)
         for var records in owed {
             let (shape, partition) = (records.shape, records.shape.partition)
@@ -189,7 +195,9 @@ final class PairRun {
 
     func checkDeletion() throws {
         let remaining = {
-            FoundSetAside.all(in: self.cluster).filter { $0.partition?.topic.hasPrefix("__") != true }
+            FoundSetAside.all(in: self.cluster).filter {
+                $0.isOfJournal ? !$0.batches.isEmpty : $0.partition?.topic.hasPrefix("__") != true
+            }
         }
         if remaining().isEmpty { return }
         let request = DeleteTopicsRequest(
