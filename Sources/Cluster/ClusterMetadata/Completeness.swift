@@ -21,7 +21,12 @@ public struct Completeness: Equatable, Sendable {
     public subscript(replica: Int32) -> ReplicaReport? { reports.first { $0.nodeID == replica } }
 
     /// Whether the replica's broker knows of nothing that the log has lost.
-    public func isComplete(_ replica: Int32) -> Bool { self[replica]?.shortfall.isEmpty ?? true }
+    public func isComplete(_ replica: Int32) -> Bool {
+        self[replica]?.shortfall.isSubset(of: .unverified) ?? true
+    }
+
+    /// Whether other replicas may be removed in reliance on this one.
+    public func mayReplaceOthers(_ replica: Int32) -> Bool { self[replica]?.shortfall.isEmpty ?? true }
 
     /// Whether the replica has `Shortfall.lostEnd`.
     public func hasLostEnd(_ replica: Int32) -> Bool { self[replica]?.shortfall.contains(.lostEnd) ?? false }
@@ -46,9 +51,17 @@ public struct Completeness: Equatable, Sendable {
         replaceReport(of: broker, shortfall.union(kept), self[broker.id]?.logEnd)
     }
 
+    /// Asks a broker to read all files of its replica, if its release can do that.
+    public mutating func requireVerification(by broker: BrokerImage) {
+        guard broker.features[BrokerImage.verificationFeature] != nil else { return }
+        note((self[broker.id]?.shortfall ?? []).union(.unverified), of: broker)
+    }
+
     /// Takes the end of a broker's log.
     public mutating func note(_ logEnd: LogEnd, of broker: BrokerImage) {
-        let known = self[broker.id].flatMap { $0.brokerEpoch == broker.epoch ? $0.shortfall : nil }
+        let known = self[broker.id].map {
+            $0.brokerEpoch == broker.epoch ? $0.shortfall : $0.shortfall.intersection(.unverified)
+        }
         replaceReport(of: broker, known ?? [], logEnd)
     }
 

@@ -22,6 +22,15 @@ public struct Shortfall: OptionSet, Hashable, Sendable {
     /// The log was lost, or replaced by an older copy, so its end says nothing about what is committed. This
     /// lasts until the replica is in sync again.
     public static let lostEnd = Shortfall(rawValue: 2)
+    /// The replica is to become the only one, and has yet to read all its files: damage that nothing has
+    /// found so far could not be repaired afterwards. The controller sets this, and the broker withdraws it.
+    public static let unverified = Shortfall(rawValue: 4)
+}
+
+extension BrokerImage {
+    /// A broker that acts on `Shortfall.unverified` registers with this feature, which others store without
+    /// knowing it.
+    public static let verificationFeature = "dmq.verification"
 }
 
 /// What a broker has told the controller about its replica of a partition.

@@ -69,6 +69,8 @@ struct PartitionTransition {
     var reported: (replica: Int32, report: LogEndReport)?
     /// What a replica has just reported to lack; empty after a repair.
     var reportedShortfall: (replica: Int32, shortfall: Shortfall)?
+    /// The replica that a new reassignment leaves as the only one.
+    private var survivor: Int32?
     /// The new log directory of one replica.
     var newDirectory: (replica: Int32, directory: DirectoryID)?
     /// Whether a leader in controlled shutdown stays leader and in sync if no other replica can take over.
@@ -103,6 +105,9 @@ struct PartitionTransition {
     mutating func reassign(to target: [Int32]) {
         reassignment = Reassignment(
             partition, to: target, minimumInSync: rules.minimumInSyncReplicas, completeness)
+        // A new replica copies verified batches, and two old ones can repair each other.
+        let before = Reassignment.replicasBefore(partition)
+        survivor = target.count == 1 && before.count > 1 && before.contains(target[0]) ? target[0] : nil
     }
 
     /// The replicas that have received all committed records: the in-sync replicas and the eligible leaders.
@@ -142,6 +147,7 @@ struct PartitionTransition {
         if let (id, report) = reported, let broker = image.brokers[id] {
             completeness.note(report.logEnd, of: broker)
         }
+        if let survivor, let broker = image.brokers[survivor] { completeness.requireVerification(by: broker) }
         if hadLeader { completeness.noteCaughtUp(inSyncReplicas) }
     }
 

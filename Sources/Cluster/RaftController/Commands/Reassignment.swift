@@ -55,7 +55,7 @@ struct Reassignment: Equatable {
     func completed(inSync: [Int32], _ completeness: Completeness) -> Reassignment {
         let staying = replicas.filter { !removing.contains($0) }
         guard isUnderWay, !staying.isEmpty, staying.allSatisfy(inSync.contains) else { return self }
-        guard removing.isEmpty || staying.allSatisfy(completeness.isComplete) else { return self }
+        guard removing.isEmpty || staying.allSatisfy(completeness.mayReplaceOthers) else { return self }
         var result = self
         result.replicas = staying
         result.adding = []

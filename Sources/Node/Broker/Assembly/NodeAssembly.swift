@@ -215,6 +215,7 @@ final class NodeAssembly: @unchecked Sendable {
             directories: lanes.first.core.directoryIDs { $0.failure == nil }, isAlive: true,
             wasShutDownCleanly: false)
         command.describeLastRun(store, configuration.settings)
+        command.features[BrokerImage.verificationFeature] = 0...1
         return command
     }
 

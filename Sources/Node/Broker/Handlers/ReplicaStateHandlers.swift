@@ -34,7 +34,9 @@ enum ReplicaStateHandlers {
                 change.successor = SuccessorField.read(partition.unknownTaggedFields).flatMap(
                     Int32.init(exactly:))
                 change.shortfall = ShortfallField.read(partition.unknownTaggedFields).map {
-                    Shortfall(rawValue: UInt8(truncatingIfNeeded: $0)).intersection([.holes, .lostEnd])
+                    Shortfall(rawValue: UInt8(truncatingIfNeeded: $0)).intersection([
+                        .holes, .lostEnd, .unverified,
+                    ])
                 }
                 return change
             }

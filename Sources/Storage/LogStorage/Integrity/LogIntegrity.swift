@@ -83,6 +83,12 @@ extension PartitionLog {
         return isKnown && integrity.hasNoCopy ? error : .awaitsRepair(reason: "\(error)")
     }
 
+    /// Asks for a check of the whole log, which has ended when `firstSuspectOffset` is nil.
+    public func suspectAllSegments() {
+        for segment in segments.all where segment.byteCount > 0 { segment.health.isSuspect = true }
+        place.onSuspicion?()
+    }
+
     /// Asks for a check of the segment with `offset`, unless its damage is known.
     public func suspectSegment(at offset: Offset) {
         let segment = segments[segments.floorIndex(offset) ?? 0]

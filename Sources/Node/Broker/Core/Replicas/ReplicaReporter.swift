@@ -18,6 +18,8 @@ final class ReplicaReporter: @unchecked Sendable {
         var comparisonStart: Duration?
         /// Whether `Shortfall.lostEnd` has yet to be reported. The metadata keep it from then on.
         var hasLostEnd = false
+        /// Whether the checks have begun for which `Shortfall.unverified` asks.
+        var isVerifying = false
         /// The last shortfall that a controller has answered, and when it may be sent again.
         var answered: (shortfall: Shortfall, repeatTime: Duration)?
     }
@@ -61,8 +63,11 @@ final class ReplicaReporter: @unchecked Sendable {
             }
             watch.comparisonStart = core.monotonicTime
         }
+        let unverified = isUnverified(image) ? core.logs[partition] : nil
+        let wasVerifying = exchange(&watch.isVerifying, with: unverified != nil)
         if dueShortfall(partition, image, watch) == nil { watch.answered = nil }
         watches[partition] = watch
+        if !wasVerifying { unverified?.suspectAllSegments() }
         if !isAsking { report(afterMilliseconds: 0) }
     }
 
@@ -109,6 +114,10 @@ final class ReplicaReporter: @unchecked Sendable {
         image.replicas.count > 1 && core.logs[partition]?.lacksRecords == true
     }
 
+    private func isUnverified(_ image: PartitionImage) -> Bool {
+        image.reports.contains { $0.nodeID == core.nodeID && $0.shortfall.contains(.unverified) }
+    }
+
     private func isCompared(_ image: PartitionImage) -> Bool {
         guard image.leader == PartitionImage.noLeader else { return false }
         if image.eligibleLeaders.count > 1,
@@ -125,14 +134,17 @@ final class ReplicaReporter: @unchecked Sendable {
     private func dueShortfall(_ partition: TopicPartition, _ image: PartitionImage, _ watch: Watch)
         -> Shortfall?
     {
-        let holes: Shortfall = hasHoles(partition, image) ? .holes : []
-        if watch.hasLostEnd { return holes.union(.lostEnd) }
+        var present: Shortfall = hasHoles(partition, image) ? .holes : []
+        if isUnverified(image), !watch.isVerifying || core.logs[partition]?.firstSuspectOffset != nil {
+            present.insert(.unverified)
+        }
+        if watch.hasLostEnd { return present.union(.lostEnd) }
         guard core.logs[partition] != nil else { return nil }
         guard let known = image.reports.first(where: { $0.nodeID == core.nodeID }) else {
-            return holes.isEmpty ? nil : holes
+            return present.isEmpty ? nil : present
         }
-        return known.brokerEpoch == core.brokerEpoch && known.shortfall.intersection(.holes) == holes
-            ? nil : holes
+        return known.brokerEpoch == core.brokerEpoch && known.shortfall.subtracting(.lostEnd) == present
+            ? nil : present
     }
 
     private func dueEnd(_ partition: TopicPartition, _ image: PartitionImage, _ watch: Watch) -> LogEndReport?
