@@ -60,7 +60,8 @@ public final class LogManager: RecoveryPointKeeper {
         }
         if let end = recovered.contents.olderEndOffset {
             log.recoveryPointKeeper = self
-            try log.truncate(to: max(end, log.logStartOffset), because: .missingEnd)
+            // After a failure the missing end stays as damage, and the rest of the log is served.
+            try? OlderLogState.accept(log, endOffset: end)
         }
         if !log.damage.isEmpty { try checkpointDamage(of: log) }
         register(log)

@@ -136,7 +136,7 @@ public final class LogRepair {
     public func commit(_ rewrite: SegmentRewrite, then: @escaping (_ failure: String?) -> Void) {
         guard var group = rewrite.result else { return then("the new segment is incomplete") }
         group.reason = group.baseOffset < copiedEndOffset ? .freshCopy : .otherCopy
-        if !rewrite.lostRanges.isEmpty { group.reason = .giveUp }
+        if !rewrite.lostRanges.isEmpty { group.reason = rewrite.dropsIntactBatches ? .amidDamage : .giveUp }
         invariant(
             log.integrity.isRepairing && rewrite.plan.partition == log.partition
                 && group.nextBaseOffset == position,

@@ -60,6 +60,8 @@ public final class SegmentRewrite: @unchecked Sendable {
 
     /// The offsets that were given up.
     public private(set) var lostRanges: [Range<Offset>] = []
+    /// Whether the old file has a batch with a correct checksum among them.
+    private(set) var dropsIntactBatches = false
     /// The bytes that were taken from other copies.
     public private(set) var copiedByteCount = 0
 
@@ -281,6 +283,19 @@ public final class SegmentRewrite: @unchecked Sendable {
 
     // MARK: Giving up
 
+    private func hasIntactBatch(in lost: Range<Offset>) throws -> Bool {
+        guard let fault = health.faults.first(where: { $0.offsets.overlaps(lost) }),
+            let file = try source.open().file
+        else { return false }
+        var survey = try SegmentSurvey(
+            salvaging: source.reader(file, pause), of: source.offsets.lowerBound,
+            from: fault.positions.lowerBound)
+        while let (header, position) = try survey.next(), position < fault.positions.upperBound {
+            if lost.contains(header.baseOffset) { return true }
+        }
+        return false
+    }
+
     /// Leaves a gap. Markers may be among the lost batches, and a transaction without one would stay open on
     /// each new replica. So transactions that have ended get new markers in the gap.
     private func giveUp(_ lost: Range<Offset>) throws {
@@ -289,6 +304,7 @@ public final class SegmentRewrite: @unchecked Sendable {
             !lost.isEmpty && RangeSet(lost).isSubset(of: RangeSet(health.faults.map(\.offsets))),
             "\(lost) of \(plan.path) would be given up, but is not damaged")
         lostRanges.append(lost)
+        if try hasIntactBatch(in: lost) { dropsIntactBatches = true }
         mayKeepTransactions = false
         // A guessed abort would hide the intact records of a transaction that is committed later.
         if try isOneDataBatch(lost) { return }

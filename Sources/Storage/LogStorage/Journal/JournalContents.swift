@@ -54,6 +54,12 @@ public struct JournalContents {
             }
             position += JournalFormat.padded(found?.byteCount ?? block)
         }
+        // The file may have been cut within a block.
+        if position + JournalFormat.frameHeaderByteCount <= window.byteCount,
+            try window.number(at: position + 8) == salt
+        {
+            invalidPositions.append(position)
+        }
         frames.sort { $0.sequence < $1.sequence }
         findGaps()
     }

@@ -97,7 +97,9 @@ struct JournalReplay: Sendable {
             }
             return synced.count == log.segments.count ? log.partition : nil
         }
-        try setAsideRest(of: plan, contents, replayed: Set(whole.compactMap(\.self)))
+        try setAsideRest(
+            of: plan, contents, replayed: Set(whole.compactMap(\.self)),
+            accepted: Set(restored.map(\.partition)))
         if plan.damage != nil {
             try RecordRemoval(.damagedJournal, from: path, in: directory).removeFile(path)
         }
@@ -105,8 +107,13 @@ struct JournalReplay: Sendable {
     }
 
     /// Sets aside the entries that no segment has after the replay.
-    /// - Parameter replayed: the logs that have got all their entries.
-    private func setAsideRest(of plan: ReplayPlan, _ contents: JournalContents, replayed: Set<TopicPartition>)
+    /// - Parameters:
+    ///   - replayed: the logs that have got all their entries.
+    ///   - accepted: these, and the logs that only lack segments.
+    private func setAsideRest(
+        of plan: ReplayPlan, _ contents: JournalContents, replayed: Set<TopicPartition>,
+        accepted: Set<TopicPartition>
+    )
         throws
     {
         let salvaged = Dictionary(grouping: try contents.salvagedEntries(), by: \.partition)
@@ -119,10 +126,28 @@ struct JournalReplay: Sendable {
                 return !Self.matches([entry], read([entry], of: file))
             }
         }
-        var valid = UnreplayedEntries(.unreplayed, in: directory)
+        let folders = try fileSystem.contents(ofDirectory: directory.path).compactMap {
+            LogLayout.parse(directoryName: $0.name)
+        }
+        let (present, deleted) = (Set(folders), Set(folders.filter { $0.suffix == .delete }.map(\.partition)))
+        func isLost(_ entry: JournalEntry) throws -> Bool {
+            let partition = entry.partition
+            guard entry.endOffset <= plan.logs[partition]?.durableEndOffset ?? .zero else { return false }
+            guard accepted.contains(partition) else {
+                return !present.contains(PartitionDirectoryName(partition: partition))
+                    && !deleted.contains(partition)
+            }
+            // See `DeletedFiles` for retention on a full disk.
+            let trace = LogLayout.fileName(.timeIndex, entry.segmentBaseOffset, suffix: .deleted)
+            return try fileSystem.attributes(of: LogLayout.path(path(of: partition), trace)) == nil
+        }
+        var (lost, void) = (
+            UnreplayedEntries(.missingSegment, in: directory), UnreplayedEntries(.unreplayed, in: directory)
+        )
         try plan.forEachPart { part in
             for entries in part where !replayed.contains(entries[0].partition) {
-                try valid.keep(try missing(entries))
+                let rest = try missing(entries)
+                if try rest.contains(where: isLost) { try lost.keep(rest) } else { try void.keep(rest) }
             }
         }
         var invalid = UnreplayedEntries(plan.damage == nil ? .tornWrite : .damagedJournal, in: directory)

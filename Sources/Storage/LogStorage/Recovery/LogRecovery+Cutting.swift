@@ -22,9 +22,7 @@ extension LogRecovery {
                 LogField("logEndOffset", log.logEndOffset),
                 LogField("reason", defect),
             ])
-        let isLoss = lacksCommittedRecords || opening.isRestored && !laterBases.isEmpty
-        let reason: RemovalReason =
-            tail.isDamaged ? .damagedTail : isLoss ? .missingEnd : .tornWrite
+        let reason = tail.isDamaged ? .damagedTail : reasonForGap(at: position, facts)
         let removal = RecordRemoval(reason, from: place)
         try removal.recordLoss()
         hasRecordedLoss = reason.isLoss
@@ -34,6 +32,17 @@ extension LogRecovery {
         guard opening.isRepairable else { throw IOError(.read, file.path, .inputOutput) }
         try removal.cutUnreadable(file, of: base, at: position)
         _ = try segment.reopenForWriting()
+    }
+
+    private func reasonForGap(at position: Int64, _ facts: TailRecovery.Facts) -> RemovalReason {
+        if lacksCommittedRecords || opening.isRestored && !laterBases.isEmpty { return .missingEnd }
+        // A preallocated file that has lost writes ends in zeros. This one ends where its roll has trimmed
+        // it.
+        let isWhole = facts.end == .endOfFile && position > 0 && opening.configuration.preallocatesSegments
+        let hasLaterRecords = laterBases.contains {
+            (try? WrittenBytes(fileSystem.open(place.filePath(.log, $0), .read)).hasData(from: 0)) ?? true
+        }
+        return isWhole && hasLaterRecords ? .missingSegment : .tornWrite
     }
 
     /// Removes segments, newest first, with a sync after each, so that a crash leaves no gap in the log.

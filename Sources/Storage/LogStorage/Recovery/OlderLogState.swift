@@ -6,6 +6,15 @@ internal import SystemIO
 /// If there is no other copy, nothing can repair such a log, and readers and coordinators would wait at its
 /// end for ever. So it goes on from there, as after a crash.
 enum OlderLogState {
+    /// Ends the log at the offset that `endOffset` has found.
+    static func accept(_ log: PartitionLog, endOffset: Offset) throws(LogError) {
+        // The inventory describes the newer indexes.
+        let segment = log.segments[log.segments.floorIndex(endOffset) ?? 0]
+        (segment.health.digests, segment.health.isSuspect) = (nil, true)
+        if segment.isSealed { try segment.remakeIndexes() }
+        try log.truncate(to: max(endOffset, log.logStartOffset), because: .missingEnd)
+    }
+
     /// Where the files of that earlier moment end; nil if the log is whole, or is damaged in any other way.
     static func endOffset(of segments: SegmentList, _ audit: LogAudit, wasShutDownCleanly: Bool)
         throws(IOError) -> Offset?

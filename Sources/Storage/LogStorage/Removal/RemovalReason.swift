@@ -30,7 +30,7 @@ public enum RemovalReason: UInt8, Sendable, CaseIterable {
     case giveUp = 20
     /// The file was found in a log to which it does not belong.
     case leftover = 21
-    /// The journal has entries for a log or a segment that is gone or was changed by another broker.
+    /// The journal has entries for a log or a segment that was deleted, or changed by another broker.
     case unreplayed = 22
 
     // Losses. The records are set aside, and health reports them.
@@ -43,6 +43,11 @@ public enum RemovalReason: UInt8, Sendable, CaseIterable {
     case missingEnd = 34
     /// Frames of the journal that were durable are damaged or missing.
     case damagedJournal = 35
+    /// After a crash, a whole segment is missing that the records follow, or into which the journal has to
+    /// write.
+    case missingSegment = 36
+    /// A range that was given up has intact batches, whose place in the log nothing confirms.
+    case amidDamage = 37
 
     var setsAside: Bool { rawValue >= Self.leaderChange.rawValue }
 

@@ -12,8 +12,8 @@ public struct SetAsideSummary: Sendable, Equatable {
     /// The intact records, without transaction markers; -1 after some of them have been removed.
     public internal(set) var recordCount: Int64 = 0
     public private(set) var newestTimestamp = Timestamp.none
-    /// The leader epoch of the last intact batch.
-    private var lastEpoch = LeaderEpoch.none
+    /// The checksum of the last intact batch.
+    private var lastChecksum: UInt32 = 0
     /// The topics that have entries in a journal.
     public private(set) var topicIDs: [TopicID] = []
 
@@ -45,14 +45,18 @@ public struct SetAsideSummary: Sendable, Equatable {
         offsets = start..<max(offsets.upperBound, header.nextOffset)
         if !header.attributes.isControl { recordCount += Int64(header.recordCount) }
         newestTimestamp = max(newestTimestamp, header.maxTimestamp)
-        lastEpoch = header.partitionLeaderEpoch
+        lastChecksum = header.crc
     }
 
-    /// Whether a replica has these records again. Logs that agree on the leader epoch of an offset are equal
-    /// up to there.
-    public func isCommitted(in log: PartitionLog) -> Bool {
+    /// Whether a replica has these records again. Logs that have the same batch at an offset are equal up to
+    /// there, unless they have holes.
+    public func isCommitted(in log: PartitionLog, _ access: DiskAccess) throws(LogError) -> Bool {
         let last: Offset = offsets.upperBound - 1
-        return last < log.highWatermark && log.leaderEpochs.epoch(for: last) == lastEpoch && !log.lacksRecords
+        guard log.logStartOffset <= last, last < log.highWatermark, !log.lacksRecords,
+            let slice = try log.read(from: last, maximumByteCount: 1, limit: .logEnd, access: access).slice
+        else { return false }
+        let batch = try LogMove.bytes(of: slice)
+        return (try? RecordBatchHeader(parsing: batch.bytes))?.crc == lastChecksum
     }
 
     /// Nil if the file is missing or malformed.
@@ -63,10 +67,10 @@ public struct SetAsideSummary: Sendable, Equatable {
             let start = Int64(stored["start.offset"] ?? ""), let end = Int64(stored["end.offset"] ?? ""),
             0 <= start, start <= end, let count = Int64(stored["records"] ?? ""),
             let newest = Int64(stored["newest.timestamp"] ?? ""),
-            let epoch = Int32(stored["last.epoch"] ?? "")
+            let checksum = UInt32(stored["last.crc"] ?? "")
         else { return nil }
         (self.isLoss, offsets, recordCount) = (isLoss, Offset(start)..<Offset(end), count)
-        (newestTimestamp, lastEpoch) = (Timestamp(newest), LeaderEpoch(epoch))
+        (newestTimestamp, lastChecksum) = (Timestamp(newest), checksum)
         topicIDs = (stored["topic.ids"] ?? "").split(separator: ",").compactMap {
             UniqueID(base64: Array($0.utf8)[...]).map { TopicID($0) }
         }
@@ -81,7 +85,7 @@ public struct SetAsideSummary: Sendable, Equatable {
         stored["end.offset"] = "\(offsets.upperBound.rawValue)"
         stored["records"] = "\(recordCount)"
         stored["newest.timestamp"] = "\(newestTimestamp.rawValue)"
-        stored["last.epoch"] = "\(lastEpoch.rawValue)"
+        stored["last.crc"] = "\(lastChecksum)"
         if !topicIDs.isEmpty { stored["topic.ids"] = topicIDs.map { "\($0)" }.joined(separator: ",") }
         try AtomicFile.replace(
             LogLayout.path(folder.path, LogLayout.setAsideSummary), with: stored.encoded(), fileSystem)

@@ -3,6 +3,7 @@ internal import ClusterMetadata
 internal import LogStorage
 internal import RaftController
 internal import RecordFormat
+internal import Replication
 internal import Settings
 internal import Transport
 
@@ -70,18 +71,27 @@ final class StrayWatch {
     /// Ends the report of a loss if the replica has copied the records again. Where no intact batch is left
     /// to tell, the other replicas have the records, or report their own loss.
     private func reconsiderLoss(_ folder: StrayFolder) {
-        // Replicas that were added to an only copy have copied its loss.
-        guard let summary = folder.summary, folder.reason != .missingEnd else { return }
+        // Replicas that were added to an only copy have copied its loss, and a gap stays.
+        guard let summary = folder.summary, ![.missingEnd, .amidDamage].contains(folder.reason) else {
+            return
+        }
         eagerUntilMilliseconds = max(
             eagerUntilMilliseconds, folder.timeMilliseconds.addingSaturated(Self.recentLossMilliseconds))
         if summary.offsets.isEmpty { return folder.reason == .shorterLeader ? () : clearLoss(folder) }
         guard let topic = folder.topicID.flatMap({ broker.core.metadata.topics[$0] }) else { return }
         let partition = TopicPartition(topic: topic.name, partition: folder.partition.partition)
-        broker.ask(partition, lost: false) { owner, answer in
-            answer(owner.core.logs[partition].map(summary.isCommitted) ?? false)
-        } done: { [weak self] isCommitted in
-            if isCommitted { self?.clearLoss(folder) }
-        }
+        broker.gatherFromLogs(
+            [partition], partition: { $0 }, failed: { _ in false },
+            work: { owner, partition, access throws(ReplicaError) in
+                try Self.isCommitted(summary, in: owner.core.logs[partition], access)
+            }, done: { [weak self] in if $0[0] { self?.clearLoss(folder) } })
+    }
+
+    private static func isCommitted(_ summary: SetAsideSummary, in log: PartitionLog?, _ access: DiskAccess)
+        throws(ReplicaError) -> Bool
+    {
+        guard let log else { return false }
+        do { return try summary.isCommitted(in: log, access) } catch { throw .log(log.partition, error) }
     }
 
     private func clearLoss(_ folder: StrayFolder) {
