@@ -230,7 +230,7 @@ struct PurgedTombstoneTests {
         try eraseAndPurge()
         let follower = try #require(three.fixture.manager.follower(of: ReplicaFixture.partition))
         if case .diverging(let diverging) = try one.answer(follower.request, of: three).result {
-            try follower.truncate(to: diverging)
+            try follower.truncate(to: follower.commonEndOffset(with: diverging), because: .divergence)
         }
         #expect(try three.log.logEndOffset == .zero)
         try three.fetch(from: one)

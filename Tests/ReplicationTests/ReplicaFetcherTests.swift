@@ -251,7 +251,7 @@ struct ReplicaFetcherTests {
         #expect(manager.lostRecords.count == 0 && follower.fixture.sink.lines(atLeast: .error).isEmpty)
         try cut(to: 3)
         #expect(manager.lostRecords.count == 3)
-        #expect(follower.fixture.sink.lines(atLeast: .error).map { $0.contains("events-0") } == [true])
+        #expect(follower.fixture.sink.lines(atLeast: .error).map { $0.contains("events-0") } == [true, true])
         #expect(manager.lostRecords.recentCounts(now: .seconds(86_399)) == ["/data": 3])
         #expect(manager.lostRecords.recentCounts(now: .seconds(86_400)).isEmpty)
     }

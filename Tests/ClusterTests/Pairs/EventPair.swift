@@ -52,7 +52,7 @@ struct EventPair {
             "log.flush.offset.checkpoint.interval.ms": nil, "log.local.retention.bytes": nil,
             "dmq.remote.upload.interval.ms": "-1", "remote.log.manager.task.interval.ms": "150",
             "dmq.remote.describe.interval.ms": nil, "dmq.remote.sweep.interval.ms": "2000",
-            "dmq.replica.comparison.timeout.ms": "5000",
+            "dmq.replica.comparison.timeout.ms": "5000", "dmq.segment.preallocate": nil,
         ]
         simulation.settingChanges.merge(settings) { $1 }
         // A journal proves that the records before its own were synced. Without one, a flipped bit looks
