@@ -77,7 +77,9 @@ def test_all_records_come_back_after_an_empty_replica_was_elected(system):
     assert "broker 2 may have set more aside" in cluster.dmq("set-aside", "list", status=1)
     cluster.start(2, 3)
     folders = counted_folders(cluster, 2)
-    assert {(one["reason"], one["isLoss"], one["records"]) for one in folders} == {("shorter-leader", True, 52)}
+    assert {(one["reason"], one["isLoss"], one["records"]) for one in folders} == {
+        ("shorter-leader", True, 52)
+    }
     assert records(cluster, "events") == []
     assert has_alarm(cluster)
 
@@ -93,7 +95,9 @@ def test_all_records_come_back_after_an_empty_replica_was_elected(system):
 
 def test_a_single_node_keeps_what_follows_damage_after_a_kill(system):
     settings = {**SETTINGS, **AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}
-    cluster = Cluster(system, {**settings, "replica.high.watermark.checkpoint.interval.ms": 600_000}, voters=1)
+    cluster = Cluster(
+        system, {**settings, "replica.high.watermark.checkpoint.interval.ms": 600_000}, voters=1
+    )
     create(cluster, {"events": [1]})
     write(cluster, ["events"])
     before = records(cluster, "events")
