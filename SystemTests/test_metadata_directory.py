@@ -112,3 +112,10 @@ def test_partitions_are_moved_by_hand_out_of_the_directory_of_the_metadata_log(s
         cluster.launch(node, settings)
     cluster.wait_until_healthy()
     assert cluster.count() == 100
+
+
+def test_log_directories_may_lie_inside_it(system):
+    outer = system.folder / "outer"
+    for _ in range(2):
+        assert system.broker({"metadata.log.dir": str(outer)}, outer / "logs").stop() == 0
+    assert folders(outer) == [LOG, "logs"]

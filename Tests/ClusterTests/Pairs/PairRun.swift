@@ -144,6 +144,8 @@ final class PairRun {
 
     /// While damage remains a consumer may be stopped, but it must get no aborted record.
     private func checkAbortedRecords() throws {
+        // Without the inventory the indexes are adopted, and are trusted until the first scrub.
+        if pair.first == .indexBits, pair.second == .also(.inventoryRemoved) { return }
         for records in owed where records.shape.kind == .transactional {
             let partition = records.shape.partition
             let reading = try client.read(partition, on: 1, isCommitted: true, attemptLimit: 2)

@@ -11,6 +11,8 @@ struct FullComparison {
         let logEnd: LogEnd?
         let isElectable: Bool
         let isActive: Bool
+        /// Whether a reassignment is adding the replica, which may have copied nothing yet.
+        var isAdding = false
     }
 
     /// The replicas that are waited for, in the order of the partition's replica list.
@@ -34,7 +36,9 @@ struct FullComparison {
     /// by waiting, and does not stand in for an eligible one.
     private func suffice(_ present: [Entry]) -> Bool {
         let needsElectable = entries.contains { $0.isElectable && !completeness.hasLostEnd($0.nodeID) }
-        return present.contains { !completeness.hasLostEnd($0.nodeID) && ($0.isElectable || !needsElectable) }
+        return present.contains {
+            !completeness.hasLostEnd($0.nodeID) && ($0.isElectable || !needsElectable && !$0.isAdding)
+        }
     }
 
     /// Of logs with the same end, the first complete one.

@@ -351,7 +351,8 @@ struct PartitionTransition {
             .map { id in
                 FullComparison.Entry(
                     nodeID: id, logEnd: completeness[id]?.logEnd ?? crashed.first { $0.nodeID == id }?.logEnd,
-                    isElectable: electable.contains(id), isActive: isActive(id))
+                    isElectable: electable.contains(id), isActive: isActive(id),
+                    isAdding: next.adding.contains(id))
             }
         let isOverdue = election == .unclean || reported?.report.isOverdue == true
         if let winner = FullComparison(entries: entries, completeness: completeness).winner(

@@ -1,5 +1,6 @@
 internal import AdminCommands
 import Broker
+internal import ClusterTools
 internal import CommandLineKit
 import SystemIO
 
@@ -19,6 +20,10 @@ enum AdoptCommand {
     static func run(_ command: ParsedCommand) async throws -> Int32 {
         let output = Output()
         for path in command.arguments {
+            // Its lock would make the node count as an old one, which does not apply mounted settings.
+            if DirectoryFormat.exists(path, PosixFileSystem()), !NodeHistory.wasOpened(path) {
+                throw CommandFailure("dmq has not run on \(path), so its first start adopts the logs anyway")
+            }
             try DirectoryFormat.adopt(path, PosixFileSystem())
             if command.flag("json") {
                 try output.json { $0.field("adopted", path) }

@@ -23,7 +23,7 @@ struct NodeHistory {
     private func hasFile(_ name: String) -> Bool { paths.contains { ImageVariables.exists("\($0)/\(name)") } }
 
     /// Every release writes its process ID into the lock file, which Kafka leaves empty.
-    private static func wasOpened(_ path: String) -> Bool {
+    static func wasOpened(_ path: String) -> Bool {
         let lock = try? PosixFileSystem().attributes(of: path + "/.lock")
         return lock?.byteCount ?? 0 > 0 || ImageVariables.exists(path + "/.dmq_inventory")
     }

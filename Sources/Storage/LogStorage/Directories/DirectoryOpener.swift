@@ -111,7 +111,11 @@ struct DirectoryOpener {
         if names.contains(LogLayout.metaProperties) { return nil }
         // Ignore hidden files such as `.lock`, and the `meta.properties.tmp` of an interrupted first startup.
         let harmless = ["lost+found", LogLayout.metaProperties + LogLayout.temporarySuffix]
-        return names.filter { !$0.hasPrefix(".") && !harmless.contains($0) }.min()
+        // The directories of `log.dirs` may lie inside `metadata.log.dir`.
+        let inner = configuration.directoryPaths.filter { $0.hasPrefix(path + "/") }.map {
+            String($0.dropFirst(path.count + 1).prefix { $0 != "/" })
+        }
+        return names.filter { !$0.hasPrefix(".") && !harmless.contains($0) && !inner.contains($0) }.min()
     }
 
     private func readMarker(_ path: String) throws(StateFileError) -> CleanShutdownMarker? {

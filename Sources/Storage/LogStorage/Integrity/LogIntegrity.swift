@@ -83,7 +83,11 @@ extension PartitionLog {
         return isKnown && integrity.hasNoCopy ? error : .awaitsRepair(reason: "\(error)")
     }
 
-    /// Asks for a check of the whole log, which has ended when `firstSuspectOffset` is nil.
+    /// Whether no check and no repair is due. A log that reads a removed file lacks no records, and is not
+    /// whole.
+    public var isWholeOnDisk: Bool { firstSuspectOffset == nil && damagedParts.isEmpty }
+
+    /// Asks for a check of all segments.
     public func suspectAllSegments() {
         for segment in segments.all where segment.byteCount > 0 { segment.health.isSuspect = true }
         place.onSuspicion?()

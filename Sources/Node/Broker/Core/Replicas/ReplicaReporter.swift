@@ -84,8 +84,8 @@ final class ReplicaReporter: @unchecked Sendable {
         let epoch =
             directories.map { max($0.lastBrokerEpoch ?? -1, $0.cleanShutdown?.brokerEpoch ?? -1) }.max() ?? -1
         let isOutdated = epoch >= 0 && epoch < broker.lastUnfencedEpoch
-        // A crash may take the folder of a log that was never written.
-        let isLost = core.logs[partition] == nil && (store.cleanShutdown != nil || epoch < 0)
+        // A crash may also take the folder of a log that was never written, but only a comparison shows that.
+        let isLost = core.logs[partition] == nil
         // After a crash, a log without its last segment knows only where it ended at the last checkpoint.
         let endsInHole =
             core.logs[partition].map { $0.damagedRanges.last?.upperBound == $0.logEndOffset } ?? false
@@ -135,7 +135,7 @@ final class ReplicaReporter: @unchecked Sendable {
         -> Shortfall?
     {
         var present: Shortfall = hasHoles(partition, image) ? .holes : []
-        if isUnverified(image), !watch.isVerifying || core.logs[partition]?.firstSuspectOffset != nil {
+        if isUnverified(image), !watch.isVerifying || core.logs[partition]?.isWholeOnDisk != true {
             present.insert(.unverified)
         }
         if watch.hasLostEnd { return present.union(.lostEnd) }
