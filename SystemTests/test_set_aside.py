@@ -122,6 +122,7 @@ def test_a_single_node_keeps_what_follows_damage_after_a_kill(system):
     assert "nothing was changed" in cluster.dmq(*discard[:-1])
     assert has_alarm(cluster)
     cluster.dmq(*discard)
+    eventually(lambda: f"discarded={folder['path']}" in cluster.log(1))
     cluster.dmq("cluster", "health")
 
 

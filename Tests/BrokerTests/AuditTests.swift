@@ -32,12 +32,13 @@ import Testing
         .updateMirror, .mirrorProgress,
     ]
 
-    /// Changes that one node without SASL cannot make, with the file of the handler that audits them.
+    /// Changes that one intact node without SASL cannot make, with the file of the handler that audits them.
     private static let beyondOneNode: [APIKey: String] = [
         .electLeaders: "ElectionHandler", .addRaftVoter: "VoterHandlers", .removeRaftVoter: "VoterHandlers",
         .createDelegationToken: "DelegationTokenHandlers", .renewDelegationToken: "DelegationTokenHandlers",
         .expireDelegationToken: "DelegationTokenHandlers",
         .manageMirror: "../Services/Mirrors/MirrorHandlers",
+        .setAside: "../Services/Integrity/SetAsideHandler",
     ]
 
     private struct Sending: RequestVisitor {
