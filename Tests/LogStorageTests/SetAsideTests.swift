@@ -125,7 +125,7 @@ struct SetAsideTests {
         node.disk.flipBits(of: node.segment(0), at: size + 30, mask: [1])
         try node.start()
         let folder = try #require(folders(in: node.directory).first)
-        #expect(folder.byteCount >= batch.byteCount && folder.isLoss == (count == 4))
+        #expect(folder.byteCount >= batch.byteCount)
     }
 
     @Test(

@@ -46,6 +46,8 @@ struct CutTail {
     private static func isTorn(_ batch: Range<Int64>, _ knownEnd: Int64, _ written: WrittenBytes)
         throws(IOError) -> Bool
     {
+        // A failed write may end within a sector. One zero proves nothing, because most batches end with it.
+        if try !written.hasData(from: max(batch.upperBound - 2, 0)) { return true }
         var start = batch.lowerBound
         while start < batch.upperBound {
             let end = min(start - start % sectorByteCount + sectorByteCount, batch.upperBound)
