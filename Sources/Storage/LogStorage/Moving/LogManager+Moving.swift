@@ -106,7 +106,13 @@ extension LogManager {
         move.source.copyInProgress = nil
         move.future.abandon()
         let (path, directory) = (move.future.path, move.target.directory)
-        let remove = { @Sendable [store] in store.removeDirectory(path, of: directory, because: .otherCopy) }
+        // A move that has failed at its end leaves the copy's entry, which must not outlast the folder.
+        let checkpoints = move.target.checkpoints
+        checkpoints.remove(partition)
+        let remove = { @Sendable [store] in
+            if checkpoints.hasUnwrittenRemovals { try? checkpoints.write() }
+            store.removeDirectory(path, of: directory, because: .otherCopy)
+        }
         guard directory.failure == nil else { return }
         // `removeDirectory` logs its own errors.
         try? fileWorker.start("removal of \(path)", in: directory, for: self, remove) { _ in }

@@ -9,7 +9,7 @@ internal import SystemIO
 /// | is there | the log is recovered |
 /// | is in no log directory | the log is lost, and gets empty segments to be repaired |
 /// | is in another one, whose inventory has it too | a move has ended, and the old entry goes |
-/// | is in another one only | it was moved by hand, and the entry follows it |
+/// | is in another one only | the entry follows it, unless it is that of an unfinished move |
 ///
 /// Folders with a suffix count for nothing here. Nor does a folder without segments beside one that has some.
 struct LogCensus {
@@ -22,13 +22,22 @@ struct LogCensus {
         let places = Dictionary(grouping: found, by: \.partition)
         var lost: [FoundLog] = []
         for opened in store.onlineDirectories where opened.mayBeMarkedClean {
+            let names = (try? opened.directory.fileSystem.contents(ofDirectory: opened.directory.path)) ?? []
+            let copies = Set(
+                names.filter { $0.name.hasSuffix("-future") }.compactMap {
+                    LogLayout.parse(directoryName: $0.name)?.partition
+                })
             for partition in opened.checkpoints.partitionsWithSegments {
                 guard let homes = places[partition]?.map(\.opened) else {
                     let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
                     lost.append(FoundLog(partition: partition, path: path, opened: opened, isLost: true))
                     continue
                 }
-                if !homes.contains(where: { $0 === opened }) {
+                if homes.contains(where: { $0 === opened }) { continue }
+                // A move writes the entry of its copy just before it renames the folder.
+                if copies.contains(partition) {
+                    opened.checkpoints.remove(partition)
+                } else {
                     moveEntry(partition, from: opened, to: homes[0])
                 }
             }

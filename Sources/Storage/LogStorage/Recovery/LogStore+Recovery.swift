@@ -61,12 +61,12 @@ extension LogStore {
             start = end
         }
         recovered = withoutTwins(recovered, newID)
-        interruptedMoves = giveUpCopies(of: recovered)
         // After another crash, logs that have become strays would count as lost. A later checkpoint repeats a
         // write that fails here.
         for opened in onlineDirectories where opened.checkpoints.hasUnwrittenRemovals {
             try? opened.checkpoints.write()
         }
+        interruptedMoves = giveUpCopies(of: recovered)
         return recovered
     }
 
