@@ -173,6 +173,11 @@ int64_t dmq_child_memory(const dmq_child *child) {
 
 int64_t dmq_child_disk_reads(const dmq_child *child) { return read_number(child, "io", "read_bytes:"); }
 
+int64_t dmq_child_reads_and_writes(const dmq_child *child) {
+    int64_t reads = read_number(child, "io", "syscr:"), writes = read_number(child, "io", "syscw:");
+    return reads < 0 || writes < 0 ? -1 : reads + writes;
+}
+
 int dmq_child_descriptors(const dmq_child *child) {
     char path[64];
     snprintf(path, sizeof path, "/proc/%d/fd", child->pid);

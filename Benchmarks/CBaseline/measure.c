@@ -71,6 +71,15 @@ double dmq_load_average(void) {
     return getloadavg(&average, 1) == 1 ? average : 0;
 }
 
+int64_t dmq_loopback_packets(void) {
+    FILE *file = fopen("/sys/class/net/lo/statistics/tx_packets", "r");
+    if (!file) return -1;
+    long long count;
+    if (fscanf(file, "%lld", &count) != 1) count = -1;
+    fclose(file);
+    return count;
+}
+
 int dmq_shows_progress(void) { return isatty(STDERR_FILENO); }
 
 void dmq_show(const char *text) {

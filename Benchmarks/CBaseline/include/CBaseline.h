@@ -5,6 +5,7 @@
 // the same bytes, the same checksum routine, the same file system, pages of the same kind. Nothing here
 // knows what a log is beyond that: no offsets, no indexes, no errors but "it failed" (-1, with errno set).
 #pragma once
+#include "CSmallBatches.h"
 #include <stddef.h>
 #include <stdint.h>
 
@@ -37,6 +38,9 @@ uint64_t dmq_available_memory(void);
 
 /// How many threads wanted a processor at once, on average over the last minute.
 double dmq_load_average(void);
+
+/// Packets that all processes have sent over the loopback interface; -1 if the count is not available.
+int64_t dmq_loopback_packets(void);
 
 /// 1 when standard error is a terminal, where progress is shown.
 int dmq_shows_progress(void);
@@ -335,6 +339,9 @@ int64_t dmq_child_memory(const dmq_child *child);
 
 /// Bytes that it has read from disks, not from the page cache; -1 if the kernel does not count them.
 int64_t dmq_child_disk_reads(const dmq_child *child);
+
+/// Its system calls that read or write; -1 if the kernel does not count them.
+int64_t dmq_child_reads_and_writes(const dmq_child *child);
 
 /// Descriptors it has open, -1 on failure.
 int dmq_child_descriptors(const dmq_child *child);

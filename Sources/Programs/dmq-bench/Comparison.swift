@@ -12,7 +12,7 @@ protocol Benchmark: AnyObject {
     var metrics: [Metric] { get }
     /// What the figures are to be.
     var targets: [Target] { get }
-    /// Further work whose figures are shown for orientation, without ratios.
+    /// Further work whose figures are shown for orientation, without targets.
     var references: [Reference] { get }
 
     /// Makes what both sides need; not timed.
@@ -72,46 +72,65 @@ struct Target {
     }
 }
 
+/// The median and the range of one value over several runs.
+struct Spread {
+    let median: Double
+    let range: ClosedRange<Double>
+
+    /// - Returns: nil without values.
+    init?(_ values: [Double]) {
+        guard let middle = dmq_bench.median(of: values), let lowest = values.min(), let highest = values.max()
+        else { return nil }
+        median = middle
+        range = lowest...highest
+    }
+}
+
 /// One metric over all runs.
 struct Figure {
+    /// The baseline or a reference. Its fields are nil if it has no such figure.
+    struct Side {
+        let values: Spread?
+        /// Each run of ours divided by this side's run in the same round, so that what slows the machine for
+        /// a while slows both.
+        let ratios: Spread?
+    }
+
     let metric: Metric
-    let median: Double
-    let best: Double
-    /// Nil where the baseline has no such figure.
-    let baselineMedian: Double?
-    let baselineBest: Double?
-    /// The median of the ratios of each run of ours to the run of the baseline just before it, so that what
-    /// slows the machine for a while slows both.
-    let ratio: Double?
-    /// One for each reference; nil where it has no such figure.
-    let referenceMedians: [Double?]
+    let ours: Spread
+    let baseline: Side
+    let references: [Side]
 
     /// - Parameter references: the samples of each reference.
     /// - Returns: nil where the samples say nothing about the metric.
     init?(_ metric: Metric, ours: [Sample], baseline: [Sample], references: [[Sample]] = []) {
-        let values = ours.compactMap(metric.value)
-        guard let middle = dmq_bench.median(of: values), let best = metric.best(of: values) else {
-            return nil
+        guard let values = Spread(ours.compactMap(metric.value)) else { return nil }
+        func side(_ samples: [Sample]) -> Side {
+            let ratios = zip(ours, samples).compactMap { ours, theirs -> Double? in
+                guard let value = metric.value(ours), let other = metric.value(theirs), other > 0 else {
+                    return nil
+                }
+                return value / other
+            }
+            return Side(values: Spread(samples.compactMap(metric.value)), ratios: Spread(ratios))
         }
         self.metric = metric
-        median = middle
-        self.best = best
-        let baselineValues = baseline.compactMap(metric.value)
-        baselineMedian = dmq_bench.median(of: baselineValues)
-        baselineBest = metric.best(of: baselineValues)
-        let ratios = zip(ours, baseline).compactMap { ours, baseline -> Double? in
-            guard let value = metric.value(ours), let other = metric.value(baseline), other > 0 else {
-                return nil
-            }
-            return value / other
-        }
-        ratio = dmq_bench.median(of: ratios)
-        referenceMedians = references.map { dmq_bench.median(of: $0.compactMap(metric.value)) }
+        self.ours = values
+        self.baseline = side(baseline)
+        self.references = references.map(side)
     }
+
+    var median: Double { ours.median }
+    var best: Double { metric.best(of: ours) }
+    var baselineMedian: Double? { baseline.values?.median }
+    var baselineBest: Double? { baseline.values.map(metric.best) }
+    var ratio: Double? { baseline.ratios?.median }
 }
 
 extension Metric {
-    fileprivate func best(of values: [Double]) -> Double? { isBetterHigh ? values.max() : values.min() }
+    fileprivate func best(of values: Spread) -> Double {
+        isBetterHigh ? values.range.upperBound : values.range.lowerBound
+    }
 }
 
 /// The middle value, the mean of the two in the middle of an even number; nil of none.

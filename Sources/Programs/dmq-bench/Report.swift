@@ -8,12 +8,10 @@ enum Report {
         var text = "\(comparison.title)\n"
         let settings = comparison.settings.map { "\($0.name) \($0.value)" }.joined(separator: ", ")
         if !settings.isEmpty { text += "  \(settings)\n" }
+        let sides = [comparison.baselineName] + comparison.referenceNames
+        let headings = ["dmq"] + sides.flatMap { [$0, "dmq/\($0)"] }
         var table = TextTable(
-            columns: [
-                ("", .left), ("unit", .left), ("dmq", .right), ("best", .right),
-                (comparison.baselineName, .right), ("best", .right),
-                ("dmq/\(comparison.baselineName)", .right),
-            ] + comparison.referenceNames.map { ($0, .right) } + [("target", .left)])
+            columns: [("", .left), ("unit", .left)] + headings.map { ($0, .right) } + [("target", .left)])
         for figure in comparison.figures {
             let target = comparison.target(of: figure)
             var verdict = ""
@@ -21,17 +19,24 @@ enum Report {
                 let text = target.text(baseline: comparison.baselineName)
                 verdict = "\(text) \(target.isMet(by: figure) == true ? "met" : "MISSED")"
             }
-            let cells: [String] = [
-                figure.metric.name, figure.metric.unit, number(figure.median), number(figure.best),
-                figure.baselineMedian.map(number) ?? "", figure.baselineBest.map(number) ?? "",
-                figure.ratio.map { DecimalText.format($0, fractionDigits: 2) } ?? "",
-            ]
-            table.append(cells + figure.referenceMedians.map { $0.map(number) ?? "" } + [verdict])
+            var cells = [figure.metric.name, figure.metric.unit, cell(figure.ours, number)]
+            for side in [figure.baseline] + figure.references {
+                cells.append(cell(side.values, number))
+                cells.append(cell(side.ratios) { DecimalText.format($0, fractionDigits: 2) })
+            }
+            table.append(cells + [verdict])
         }
         text += table.lines.map { "  \($0)\n" }.joined()
         let hash = comparison.hash == 0 ? "" : ", hash \(String(comparison.hash, radix: 16))"
         let load = DecimalText.format(comparison.loadAverage, fractionDigits: 1)
         return text + "  medians of \(comparison.runCount) runs in turn, load average \(load)\(hash)\n"
+    }
+
+    /// The median, and the range if the runs differ.
+    private static func cell(_ values: Spread?, _ format: (Double) -> String) -> String {
+        guard let values else { return "" }
+        let (lowest, highest) = (format(values.range.lowerBound), format(values.range.upperBound))
+        return format(values.median) + (lowest == highest ? "" : " (\(lowest)..\(highest))")
     }
 
     private static func number(_ value: Double) -> String {
@@ -60,6 +65,14 @@ enum Report {
         return json.text
     }
 
+    private static func writeRange(_ name: String, of values: Spread?, to json: inout JSONText) {
+        guard let range = values?.range else { return }
+        json.object(name) { json in
+            json.field("lowest", range.lowerBound)
+            json.field("highest", range.upperBound)
+        }
+    }
+
     private static func write(_ figure: Figure, of comparison: Comparison, to json: inout JSONText) {
         json.object { json in
             json.field("name", figure.metric.name)
@@ -69,11 +82,19 @@ enum Report {
             json.field("baselineMedian", figure.baselineMedian)
             json.field("baselineBest", figure.baselineBest)
             json.field("ratio", figure.ratio)
+            writeRange("range", of: figure.ours, to: &json)
+            writeRange("baselineRange", of: figure.baseline.values, to: &json)
+            writeRange("ratioRange", of: figure.baseline.ratios, to: &json)
             if !comparison.referenceNames.isEmpty {
+                let references = zip(comparison.referenceNames, figure.references)
                 json.object("references") { json in
-                    for (name, median) in zip(comparison.referenceNames, figure.referenceMedians) {
-                        json.field(name, median)
-                    }
+                    for (name, side) in references { json.field(name, side.values?.median) }
+                }
+                json.object("referenceRanges") { json in
+                    for (name, side) in references { writeRange(name, of: side.values, to: &json) }
+                }
+                json.object("referenceRatios") { json in
+                    for (name, side) in references { json.field(name, side.ratios?.median) }
                 }
             }
             if let target = comparison.target(of: figure) {

@@ -42,6 +42,7 @@ struct Sample {
     /// Of one node; nil if they were not counted.
     var logChanges: dmq_log_changes?
     var diskWork = DiskWork()
+    var kernelCounts = KernelCounts()
     /// By how many of the disk's sync times p50 and p99 exceed those of page-cache durability.
     var addedSyncTimes: (median: Double, tail: Double, syncNanoseconds: UInt64)?
     /// What a consumer of old records got.

@@ -68,6 +68,13 @@ struct SizeReader {
 enum Suite {
     typealias Maker = (WorkDirectory) throws -> any Benchmark
 
+    /// Keeps the first run from paying for pages that a virtual machine has never used.
+    static func touchMemory(byteCount: Int) throws {
+        guard dmq_touch_memory(min(byteCount, Int(dmq_available_memory() / 2))) == 0 else {
+            throw BenchmarkError.baselineFailed("no memory to touch")
+        }
+    }
+
     /// - Parameter makers: in the order in which they run; each is made when the one before it is done.
     /// - Throws: when all have run, and some of them failed.
     static func run(_ makers: [Maker], _ options: SuiteOptions) throws {
@@ -75,10 +82,7 @@ enum Suite {
         let directory = try WorkDirectory(in: options.directory)
         dmq_raise_file_limit()
         progress.begin("touching memory", steps: 1)
-        let touched = min(UInt64(options.touchByteCount), dmq_available_memory() / 2)
-        guard dmq_touch_memory(Int(touched)) == 0 else {
-            throw BenchmarkError.baselineFailed("no memory to touch")
-        }
+        try touchMemory(byteCount: options.touchByteCount)
         progress.end()
         var failureCount = 0
         for make in makers {

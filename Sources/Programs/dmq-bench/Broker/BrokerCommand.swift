@@ -8,6 +8,8 @@ enum BrokerCommand {
         case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
             ceiling, keyed, backfill, scrub, tiering, mirror
         case batchCost = "batch-cost"
+        case smallBatches = "small-batches"
+        case bareNode = "bare-node"
         case replicationCost = "replication-cost"
         case replicationLatency = "replication-latency"
         case replicationPartitions = "replication-partitions"
@@ -63,6 +65,15 @@ enum BrokerCommand {
                 name: "batch-cost",
                 summary: "CPU time of three nodes for keyed batches of one record and of 16KiB."),
             CommandDescription(
+                name: "small-batches",
+                summary: "Costs of one small batch, summed over the nodes, beside a C program.",
+                notes: [
+                    "48 producers write to 300 partitions on three nodes, without a rate limit. Each batch "
+                        + "has one record of 300 bytes. --producers, --partitions, --nodes, --rate and "
+                        + "--record-bytes replace these values.",
+                    "--consumers adds a group that reads at the end of the logs, except from the C program.",
+                ]),
+            CommandDescription(
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
                 name: "scrub", summary: "CPU time of a scrub, latency beside one, bytes of a repair."),
@@ -75,6 +86,8 @@ enum BrokerCommand {
             CommandDescription(
                 name: "ceiling",
                 summary: "Runs only the C server, with its files in --directory, until killed."),
+            CommandDescription(
+                name: "bare-node", summary: "Runs only one C node of small-batches, until killed."),
         ],
         examples: [
             CommandExample("dmq-bench broker all", "all results and their targets"),
@@ -90,18 +103,24 @@ enum BrokerCommand {
     static func run(_ command: ParsedCommand) throws -> Int32 {
         let options = BrokerOptions(command)
         let action = Action(command)
-        if let fault = action == .keyed || action == .batchCost ? options.keyedFault : options.fault {
-            throw BenchmarkError.wrongOptions(fault)
-        }
+        let fault: String? =
+            switch action {
+            case .keyed, .batchCost: options.keyedFault
+            case .smallBatches: options.smallBatches.fault(with: options)
+            case .bareNode: nil
+            default: options.fault
+            }
+        if let fault { throw BenchmarkError.wrongOptions(fault) }
         switch action {
         case .ceiling:
             guard dmq_ceiling_serve(options.suite.directory, options.durability == .synced ? 1 : 0) == 0
             else { throw BenchmarkError.baselineFailed("cannot serve in \(options.suite.directory)") }
+        case .bareNode: try BareCluster.serveNode(command)
         case .mirror: try MirrorCostCommand(options).run()
         case .requests: try RequestCostCommand(options).run()
         case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
             .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,
-            .scrub, .tiering, .all:
+            .smallBatches, .scrub, .tiering, .all:
             try BrokerSuite(options).run(action)
         }
         return 0
@@ -115,7 +134,7 @@ enum BrokerCommand {
                 summary: "size of a batch; crowd always sends single records"),
             CommandOption(
                 "partitions", .integer(1...5000), default: "6",
-                summary: "partitions of the topic; more than 256 only for keyed and batch-cost"),
+                summary: "partitions of the topic; over 256 only for keyed, batch-cost and small-batches"),
             CommandOption(
                 "durability", .choice(AckDurability.allCases.map(\.rawValue)), default: "page-cache",
                 summary: "whether records are acknowledged when synced or when written"),
@@ -128,18 +147,19 @@ enum BrokerCommand {
                 "fetch-bytes", .byteCount, default: "1MiB", summary: "maximum size of a fetch response"),
             CommandOption(
                 "rate", .integer(1...100_000), default: "1000",
-                summary: "latency, backfill, scrub, keyed: records per second"),
+                summary: "latency, backfill, scrub, keyed, small-batches: records per second"),
             CommandOption(
                 "duration", .duration, default: "10s",
                 summary: "length of a run at a rate, or of an idle measurement; keyed: 60s"),
             CommandOption(
                 "warm-up", .duration, default: "3s",
-                summary: "keyed, batch-cost, backfill, scrub: time to write before measuring"),
+                summary: "keyed, batch-cost, small-batches, backfill, scrub: time to write before measuring"),
             CommandOption(
-                "producers", .integer(1...10_000), default: "1000", summary: "crowd: number of producers"),
+                "producers", .integer(1...10_000), default: "1000",
+                summary: "crowd: number of producers; small-batches: 48"),
             CommandOption(
                 "consumers", .integer(0...1000), default: "50",
-                summary: "crowd: number of consumers; keyed: none unless given"),
+                summary: "crowd: number of consumers; keyed, small-batches: none unless given"),
             CommandOption(
                 "requests", .integer(1...100_000_000), default: "300000",
                 summary: "crowd: produce requests per run"),
@@ -166,5 +186,5 @@ enum BrokerCommand {
                 summary: "the dmq executable to measure [next to dmq-bench]"),
             CommandOption(
                 "set", .text, placeholder: "KEY=VALUE", repeats: true, summary: "a setting for dmq server"),
-        ] + KeyedOptions.commandOptions + SuiteOptions.commandOptions
+        ] + KeyedOptions.commandOptions + SmallBatchOptions.commandOptions + SuiteOptions.commandOptions
 }

@@ -39,6 +39,7 @@ struct BrokerOptions: Equatable {
     /// Nil for all.
     var tieringPart: TieringPart?
     var keyed = KeyedOptions()
+    var smallBatches = SmallBatchOptions()
     var suite = SuiteOptions()
 
     init() {}
@@ -71,6 +72,7 @@ struct BrokerOptions: Equatable {
         reader.duration("warm-up", &warmUp)
         tieringPart = command.textIfGiven("part").flatMap { TieringPart(rawValue: $0) }
         keyed = KeyedOptions(command)
+        smallBatches = SmallBatchOptions(command)
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         if let path = command.textIfGiven("server") { server = path }
         settings = command.texts("set")
@@ -98,7 +100,9 @@ struct BrokerOptions: Equatable {
 
     /// What is wrong with the options taken together; nil when nothing is.
     var fault: String? {
-        if partitionCount > 256 { return "--partitions must be at most 256, except for keyed and batch-cost" }
+        if partitionCount > 256 {
+            return "--partitions must be at most 256, except for keyed, batch-cost and small-batches"
+        }
         if batchByteCount < 256 || batchByteCount > 900_000 {
             return "--batch-bytes must be from 256 to 900000"
         }

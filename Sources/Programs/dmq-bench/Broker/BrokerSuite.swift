@@ -26,6 +26,7 @@ struct BrokerSuite {
         case .replicationPartitions: return [{ ReplicatedPartitionsBenchmark(options, $0) }]
         case .keyed: return keyed(options.keyed.points, targets: true)
         case .batchCost: return keyed(options.keyed.batchCostPoints, targets: false)
+        case .smallBatches: return [{ SmallBatchBenchmark(options, $0) }]
         case .backfill: return [{ BackfillBenchmark(options, $0) }]
         case .scrub:
             return [
@@ -37,7 +38,7 @@ struct BrokerSuite {
             return parts.map { part in { part.benchmark(options, $0) } }
         case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
-        case .requests, .mirror, .ceiling: return []
+        case .requests, .mirror, .ceiling, .bareNode: return []
         }
     }
 

@@ -16,8 +16,6 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
     private static let lingerMilliseconds = 5
     /// The C program has no rolls or checkpoints to wait for.
     private static let longestReferenceNanoseconds: UInt64 = 3_000_000_000
-    /// The JVM compiles for about this long.
-    private static let kafkaWarmUp = Duration.seconds(45)
     private static let syncTimes = [
         Metric("sync time of the disk", "us") { $0.addedSyncTimes.map { Double($0.syncNanoseconds) / 1000 } },
         Metric("added to p50", "sync times") { $0.addedSyncTimes?.median },
@@ -127,7 +125,9 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
                 hasConsumers: options.keyed.consumerCount > 0)
             + options.settings
         if let count = options.keyed.laneCount { options.settings.append("dmq.lanes=\(count)") }
-        if kafka != nil, !options.suite.isSmoke { options.warmUp = max(options.warmUp, Self.kafkaWarmUp) }
+        if kafka != nil, !options.suite.isSmoke {
+            options.warmUp = max(options.warmUp, KafkaInstallation.warmUp)
+        }
         var directory = directory
         if let volume = options.keyed.volume {
             directory = try WorkDirectory(in: "/dev/shm")

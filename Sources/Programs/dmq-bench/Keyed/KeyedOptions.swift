@@ -12,6 +12,7 @@ struct KeyedPoint: Equatable {
 }
 
 /// The options that select the loads of `keyed` and `batch-cost`. Nil means that the option was not given.
+/// `small-batches` takes its rate, lanes, consumers and other brokers from here too.
 struct KeyedOptions: Equatable {
     enum Pace: String, CaseIterable { case rate, unlimited }
 
@@ -30,20 +31,24 @@ struct KeyedOptions: Equatable {
     var isSmoke = false
 
     static let commandOptions = [
-        CommandOption("nodes", .integer(1...9), summary: "keyed: only this number of nodes [1 and 3]"),
+        CommandOption(
+            "nodes", .integer(1...9), summary: "keyed: only this number of nodes [1 and 3]; small-batches [3]"
+        ),
         CommandOption(
             "pace", .choice(Pace.allCases.map(\.rawValue)),
             summary: "keyed: only the runs at a rate, or only those without a limit [both]"),
         CommandOption(
             "baseline-server", .text, placeholder: "PATH",
-            summary: "keyed, batch-cost: compare with this dmq, synced, instead of with the page cache"),
-        CommandOption("lanes", .integer(1...256), summary: "keyed: lanes of each node [one for each core]"),
+            summary: "keyed, batch-cost, small-batches: compare with this dmq, synced"),
+        CommandOption(
+            "lanes", .integer(1...256),
+            summary: "keyed, small-batches: lanes of each node [one for each core]"),
         CommandOption(
             "disk", .choice(["real", "cloud"]), default: "real",
             summary: "keyed: cloud gives each node a modelled volume (1 ms, 3000 requests/s, 125 MB/s)"),
         CommandOption(
             "kafka", .text, placeholder: "PATH",
-            summary: "keyed: also measure this installation of Kafka, at its defaults and with syncs"),
+            summary: "keyed, small-batches: also measure this installation of Kafka"),
     ]
 
     init() {}

@@ -7,6 +7,8 @@ import SystemIO
 struct KafkaInstallation: Equatable {
     let path: String
 
+    /// The JVM compiles for about this long.
+    static let warmUp = Duration.seconds(45)
     private static let clusterID = "ZG1xLWJlbmNoLWthZmthMQ"
 
     var isComplete: Bool {
@@ -27,6 +29,7 @@ struct KafkaInstallation: Equatable {
             "process.roles=broker,controller", "node.id=\(node + 1)", "controller.quorum.voters=\(voters)",
             "listeners=PLAINTEXT://127.0.0.1:\(port),CONTROLLER://127.0.0.1:\(controllerPorts[node])",
             "controller.listener.names=CONTROLLER", "log.dirs=\(dataPath)",
+            "offsets.topic.replication.factor=\(min(3, controllerPorts.count))",
         ]
         if options.durability == .synced { settings.append("log.flush.interval.messages=1") }
         let file = "\(dataPath).properties"

@@ -60,7 +60,7 @@ final class TestedCluster {
     }
 
     /// Nodes have to know each other's ports before they start.
-    private static func freePorts(_ count: Int) throws -> [Int32] {
+    static func freePorts(_ count: Int) throws -> [Int32] {
         // Held together, so that no two are the same.
         let sockets = try (0..<count).map { _ in try Socket.listen() }
         return try sockets.map { Int32(try $0.port()) }

@@ -17,6 +17,9 @@ struct TLSCommand {
             CommandOption(
                 "server", .text, placeholder: "PATH",
                 summary: "the dmq executable to measure [next to dmq-bench]"),
+            CommandOption(
+                "touch-bytes", .byteCount, default: "0",
+                summary: "memory to touch first, as unused pages are slow; at most half of the free memory"),
             CommandOption("json", .flag, summary: "print JSON, one object per line"),
         ],
         examples: [CommandExample("dmq-bench tls --duration 10s", "longer runs")],
@@ -41,6 +44,7 @@ struct TLSCommand {
         switch try CommandLineParser(description).parse(arguments) {
         case .help(let text): print(text, terminator: "")
         case .run(let command):
+            try Suite.touchMemory(byteCount: Int(command.byteCount("touch-bytes")))
             let directory = try WorkDirectory(in: command.text("directory"))
             let server = try MeasuredTLSServer(
                 command.textIfGiven("server") ?? BrokerOptions().server, in: directory)
