@@ -5,12 +5,13 @@ import sys
 from pathlib import Path
 from subprocess import CalledProcessError
 
-from .blocks import BLOCKS
 from .charts import draw_charts
-from .measurements import Measurements, ReportError
+from .measurements import LEAST_RUNS, Measurements, ReportError
 from .pages import fill_blocks
+from .parts import PARTS, measure_parts
 
-_PAGES = [Path("docs/reference/benchmarks.md"), Path("README.md")]
+_BENCHMARK_PAGE = Path("docs/reference/benchmarks.md")
+_PAGES = [_BENCHMARK_PAGE, Path("README.md")]
 _RESULTS = Path(".build/benchmark-results.json")
 
 
@@ -25,14 +26,31 @@ def main() -> None:
         "--continue", dest="continues", action="store_true", help=f"run only what {_RESULTS} lacks"
     )
     parser.add_argument("--kafka", type=Path, help="an unpacked release of Kafka, to run beside dmq")
-    arguments = parser.parse_args()
-    measured = Measurements(
-        arguments.program, arguments.directory, _RESULTS, continues=arguments.continues, kafka=arguments.kafka
+    parser.add_argument(
+        "--only",
+        nargs="+",
+        action="extend",
+        choices=PARTS,
+        metavar="PART",
+        help="measure and write only these: %(choices)s",
     )
-    # No page changes before all benchmarks have run, so that it never mixes two runs.
-    contents = {name: block(measured) for name, block in BLOCKS.items()}
-    texts = {page: fill_blocks(page.read_text(encoding="utf-8"), contents.__getitem__) for page in _PAGES}
-    draw_charts(measured, Path("docs/images"))
+    parser.add_argument("--repeat", type=int, default=LEAST_RUNS, help="runs of each side [%(default)s]")
+    arguments = parser.parse_args()
+    if arguments.repeat < LEAST_RUNS:
+        parser.error(f"--repeat must be at least {LEAST_RUNS}")
+    parts = arguments.only or list(PARTS)
+    measured = Measurements(
+        arguments.program,
+        arguments.directory,
+        _RESULTS,
+        continues=arguments.continues,
+        kafka=arguments.kafka,
+        runs=arguments.repeat,
+    )
+    # No page changes before all benchmarks have run, so a failure leaves the pages as they were.
+    contents = measure_parts(parts, measured, _BENCHMARK_PAGE.read_text(encoding="utf-8"))
+    texts = {page: fill_blocks(page.read_text(encoding="utf-8"), contents.get) for page in _PAGES}
+    draw_charts(parts, measured, Path("docs/images"))
     for page, text in texts.items():
         page.write_text(text, encoding="utf-8")
 

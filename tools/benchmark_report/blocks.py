@@ -2,20 +2,19 @@
 
 import re
 from collections.abc import Callable, Iterable
-from typing import Any
 
-from .measurements import Comparison, Figure, Measurements
-from .pages import number, table
+from .measurements import Comparison, Figure, Measurements, Spread
+from .pages import cell, number, table
 
-_BULK = "--total-bytes 512MiB --repeat 3 --touch-bytes 3GiB"
-_SHORT = "--duration 2s --repeat 3 --touch-bytes 0"
-KEYED_AT_RATE = "broker keyed --pace rate --repeat 1 --touch-bytes 3GiB"
-KEYED_UNLIMITED = "broker keyed --pace unlimited --duration 10s --repeat 1"
-_HUNDRED = "broker keyed --partitions 100 --repeat 1 --touch-bytes 0"
+_BULK = "--total-bytes 512MiB --touch-bytes 3GiB"
+_SHORT = "--duration 2s --touch-bytes 0"
+_AT_RATE = "--pace rate --touch-bytes 3GiB"
+_UNLIMITED = "--pace unlimited --duration 10s"
+_HUNDRED = "broker keyed --partitions 100"
 _SYNCED = f"broker produce --durability synced --in-flight 64 {_BULK}"
 _REPLICATED = f"broker replication-cost --durability synced --in-flight 64 {_BULK}"
 _START = f"broker start {_SHORT}"
-_FAILOVER = "broker replication-partitions --duration 5s --repeat 1 --touch-bytes 0"
+_FAILOVER = "broker replication-partitions --duration 5s --touch-bytes 0"
 
 # The name and unit of a figure of dmq-bench.
 Metric = tuple[str, str]
@@ -28,6 +27,13 @@ _CORE_SHARE: Metric = ("CPU", "% of a core")
 _MEMORY: Metric = ("resident memory", "MiB")
 _START_TIME: Metric = ("start to metadata", "ms")
 _TAKEOVER: Metric = ("leaders moved, broker killed", "ms")
+
+# The README's keyed loads on 100 partitions, by nodes and pace. No other table has them.
+_HEADLINE_LOADS = {
+    (1, _AT_RATE): ("one node, 20,000 records/s", [P50, _P99, _CPU, _MEMORY]),
+    (3, _AT_RATE): ("three nodes, 5,000 records/s", [P50, _P99, _CPU, _MEMORY]),
+    (1, _UNLIMITED): ("one node, no rate limit", [THROUGHPUT, _CPU, _MEMORY]),
+}
 
 # The words for the JSON keys of `dmq-bench queue`.
 _QUEUE_LABELS = {
@@ -43,21 +49,41 @@ _QUEUE_LABELS = {
 
 
 def _cells(figure: Figure) -> list[str]:
-    return [number(figure.value), number(figure.baseline), number(figure.ratio)]
+    return [cell(figure.value), cell(figure.baseline), cell(figure.ratio)]
 
 
-def _beside(ours: str, baseline: str, loads: Iterable[tuple[str, Comparison, list[Metric]]]) -> str:
+def _beside(
+    ours: str, baseline: str, loads: Iterable[tuple[str, Comparison, list[Metric]]], *references: str
+) -> str:
     """A table with a row for each metric of each load."""
     rows = [
         [load if index == 0 else "", f"{name}, {unit.replace('us', 'µs')}", *_cells(run.figure(name, unit))]
+        + [cell(run.figure(name, unit).references.get(other)) for other in references]
         for load, run, metrics in loads
         for index, (name, unit) in enumerate(metrics)
     ]
-    return table(["load", "figure", ours, baseline, "ratio"], rows, text_columns=2)
+    return table(["load", "figure", ours, baseline, "ratio", *references], rows, text_columns=2)
 
 
 def _counts(run: Comparison, *settings: str) -> list[str]:
     return [f"{int(run.settings[name]):,}" for name in settings]
+
+
+def _keyed_runs(measured: Measurements, pace: str) -> list[Comparison]:
+    return [
+        measured.comparison(f"broker keyed --partitions {partitions} --nodes {nodes} {pace}")
+        for nodes in (1, 3)
+        for partitions in (6, 100, 1000)
+        if partitions != 100 or (nodes, pace) not in _HEADLINE_LOADS
+    ]
+
+
+def keyed_runs_at_rate(measured: Measurements) -> list[Comparison]:
+    return _keyed_runs(measured, _AT_RATE)
+
+
+def keyed_runs_unlimited(measured: Measurements) -> list[Comparison]:
+    return _keyed_runs(measured, _UNLIMITED)
 
 
 def _keyed_at_rate(measured: Measurements) -> str:
@@ -66,8 +92,8 @@ def _keyed_at_rate(measured: Measurements) -> str:
         _counts(run, "nodes", "rate", "partitions")
         + _cells(run.figure(*P50))
         + _cells(run.figure(*_P99))
-        + [number(run.figure(*_WORST_P99).value), number(run.figure(*P50).references.get("C journal"))]
-        for run in measured.comparisons(KEYED_AT_RATE)
+        + [cell(run.figure(*_WORST_P99).value), cell(run.figure(*P50).references.get("C journal"))]
+        for run in keyed_runs_at_rate(measured)
     ]
     return table([*header, "worst second", "C journal, p50"], rows, text_columns=0)
 
@@ -77,14 +103,14 @@ def _keyed_disk(measured: Measurements) -> str:
     rows = [
         _counts(run, "nodes", "partitions")
         # The kernel has no counters for the devices of some file systems.
-        + [number(run.figure(*metric).value if run.has(metric[0]) else None) for metric in metrics]
-        for run in measured.comparisons(KEYED_AT_RATE)
+        + [cell(run.figure(*metric).value if run.has(metric[0]) else None) for metric in metrics]
+        for run in keyed_runs_at_rate(measured)
     ]
     return table(["nodes", "partitions", *(name for name, _ in metrics)], rows, text_columns=0)
 
 
 def _keyed_cloud(measured: Measurements) -> str:
-    load = f"{_HUNDRED} --nodes 3 --rate 2000 --duration 10s --disk cloud --consumers 1"
+    load = f"{_HUNDRED} --touch-bytes 0 --nodes 3 --rate 2000 --duration 10s --disk cloud --consumers 1"
     metrics = [
         P50,
         ("added to p50", "sync times"),
@@ -95,7 +121,7 @@ def _keyed_cloud(measured: Measurements) -> str:
     rows = [
         [
             lanes,
-            *(number(measured.comparison(f"{load} --lanes {lanes}").figure(*one).value) for one in metrics),
+            *(cell(measured.comparison(f"{load} --lanes {lanes}").figure(*one).value) for one in metrics),
         ]
         for lanes in ("2", "8")
     ]
@@ -103,19 +129,15 @@ def _keyed_cloud(measured: Measurements) -> str:
 
 
 def _kafka(measured: Measurements) -> str:
-    loads = [
-        ("one node, 20,000 records/s", "--nodes 1 --pace rate --duration 20s", [P50, _P99, _CPU, _MEMORY]),
-        ("three nodes, 5,000 records/s", "--nodes 3 --pace rate --duration 20s", [P50, _P99, _CPU, _MEMORY]),
-        ("one node, no rate limit", "--nodes 1 --pace unlimited --duration 10s", [THROUGHPUT, _CPU, _MEMORY]),
-    ]
     rows = []
-    for load, options, metrics in loads:
-        run = measured.beside_kafka(f"{_HUNDRED} {options}")
+    for (nodes, pace), (load, metrics) in _HEADLINE_LOADS.items():
+        duration = " --duration 20s" if pace == _AT_RATE else ""
+        run = measured.beside_kafka(f"{_HUNDRED} --nodes {nodes} {pace}{duration}")
         for index, metric in enumerate(metrics):
             figure = run.figure(*metric)
             others = figure.references
             values = [figure.value, others.get("Kafka, synced"), figure.baseline, others.get("Kafka")]
-            rows.append([load if index == 0 else "", ", ".join(metric), *map(number, values)])
+            rows.append([load if index == 0 else "", ", ".join(metric), *map(cell, values)])
     header = [
         "load",
         "figure",
@@ -131,13 +153,38 @@ def _keyed_unlimited(measured: Measurements) -> str:
     header = ["nodes", "partitions", "MB/s", "page cache", "ratio", "CPU, s/GB", "page cache", "ratio"]
     rows = [
         _counts(run, "nodes", "partitions") + _cells(run.figure(*THROUGHPUT)) + _cells(run.figure(*_CPU))
-        for run in measured.comparisons(KEYED_UNLIMITED)
+        for run in keyed_runs_unlimited(measured)
     ]
     return table(header, rows, text_columns=0)
 
 
+def _small_batches(measured: Measurements) -> str:
+    command = "broker small-batches --beside c --touch-bytes 3GiB"
+    cpu, packets = ("CPU per batch", "us"), ("packets", "per batch")
+    costs = [
+        ("batches", "1/s"),
+        cpu,
+        ("CPU per batch, user", "us"),
+        ("reads and writes", "per batch"),
+        packets,
+    ]
+    loads = [
+        ("three nodes, 300 partitions", measured.beside_kafka(command), costs),
+        ("one node", measured.beside_kafka(f"{command} --nodes 1"), costs),
+        ("3,000 partitions", measured.comparison(f"{command} --partitions 3000"), costs),
+        ("idempotent producers", measured.comparison(f"{command} --idempotent"), [cpu]),
+        ("a consumer group", measured.comparison(f"{command} --consumers 1"), [cpu]),
+        ("one batch in a request", measured.comparison(f"{command} --request-batches 1"), [cpu]),
+        ("16 lanes", measured.comparison(f"{command} --lanes 16"), [cpu, packets]),
+        ("8,000 batches/s", measured.comparison(f"{command} --rate 8000"), [P50, _P99]),
+    ]
+    if not loads[0][1].figure(*cpu).references:
+        return _beside("dmq", "C", loads)
+    return f"{_beside('dmq', 'C', loads, 'Kafka')}\n\nKafka's version: {measured.kafka_version}."
+
+
 def _backfill(measured: Measurements) -> str:
-    run = measured.comparison("broker backfill --repeat 1 --touch-bytes 3GiB")
+    run = measured.comparison("broker backfill --touch-bytes 3GiB")
     loads = [
         ("producer, 1,000 records/s", run, [P50, _P99, _WORST_P99]),
         ("its consumer", run, [("tail consumer p99", "ms")]),
@@ -172,7 +219,7 @@ def _replication(measured: Measurements) -> str:
 
 
 def _partitions(measured: Measurements) -> str:
-    restart = "broker restart --duration 2s --repeat 1 --touch-bytes 0"
+    restart = "broker restart --duration 2s --touch-bytes 0"
     filled = f"{restart} --stored-partitions 1000 --stored-batches 1"
     starts = [_START_TIME, ("start after SIGKILL", "ms"), _MEMORY]
     failover = [_CORE_SHARE, _TAKEOVER, ("leaders moved, controller killed", "ms")]
@@ -190,26 +237,41 @@ def _planner(measured: Measurements) -> str:
     return table(["situation", "moves", "time, ms"], rows)
 
 
-def _listed(runs: Iterable[dict[str, Any]], key: str) -> str:
-    """A table for commands that print a name under `key`, and figures under their own names."""
+def _listed(loads: Iterable[tuple[str, dict[str, list[float]]]]) -> str:
+    """A table with a row for each figure of each load."""
     rows = [
-        [run[key] if index == 0 else "", name, number(run[name])]
-        for run in runs
-        for index, name in enumerate(name for name in run if name != key)
+        [load if index == 0 else "", name, cell(Spread.of(values))]
+        for load, figures in loads
+        for index, (name, values) in enumerate(figures.items())
     ]
     return table(["load", "figure", "value"], rows, text_columns=2)
 
 
+def _tls(measured: Measurements) -> str:
+    loads = measured.repeated("tls --duration 3s --touch-bytes 8GiB", "benchmark")
+    rows = []
+    for load in ("produce", "consume"):
+        secure, plain = loads.pop(f"{load}, TLS"), loads.pop(f"{load}, plain text")
+        for index, name in enumerate(secure):
+            ratios = [one / other for one, other in zip(secure[name], plain[name], strict=True)]
+            cells = [cell(Spread.of(values)) for values in (secure[name], plain[name], ratios)]
+            rows.append([load if index == 0 else "", name, *cells])
+    compared = table(["load", "figure", "TLS", "plain text", "ratio"], rows, text_columns=2)
+    return f"{compared}\n\n{_listed(loads.items())}"
+
+
 def _queues(measured: Measurements) -> str:
-    members = measured.objects("queue --scenario members")
-    runs = [
-        *measured.objects("queue"),
-        members[0],
-        members[-1],
-        *measured.objects("queue --scenario delayed"),
+    smallest, *_, largest = measured.repeated("queue --scenario members", "what").items()
+    loads = [
+        *measured.repeated("queue", "what").items(),
+        smallest,
+        largest,
+        *measured.repeated("queue --scenario delayed", "what").items(),
     ]
-    labelled = [{_QUEUE_LABELS.get(name, name): value for name, value in run.items()} for run in runs]
-    return _listed(labelled, "what")
+    return _listed(
+        (load, {_QUEUE_LABELS.get(name, name): values for name, values in figures.items()})
+        for load, figures in loads
+    )
 
 
 def _scrub(measured: Measurements) -> str:
@@ -224,7 +286,7 @@ def _scrub(measured: Measurements) -> str:
 
 def _tiering(measured: Measurements) -> str:
     upload, backfill, producer, replica, start = measured.comparisons(
-        "broker tiering --total-bytes 512MiB --duration 4s --repeat 1 --touch-bytes 0"
+        "broker tiering --total-bytes 512MiB --duration 4s --touch-bytes 0"
     )
     loads = [
         ("upload, beside plain writes", upload, [THROUGHPUT, _CPU]),
@@ -237,10 +299,13 @@ def _tiering(measured: Measurements) -> str:
 
 
 def _mirrors(measured: Measurements) -> str:
-    runs = measured.objects("broker mirror --durability synced --duration 4s")
-    return table(
-        ["figure", "value"], [[f"{run['metric']}, {run['unit']}", number(run["value"])] for run in runs]
-    )
+    command = "broker mirror --durability synced --duration 4s"
+    figures = measured.repeated(command, "metric")
+    rows = [
+        [f"{line['metric']}, {line['unit']}", cell(Spread.of(figures[line["metric"]]["value"]))]
+        for line in measured.objects(command)
+    ]
+    return table(["figure", "value"], rows)
 
 
 def _storage(measured: Measurements) -> str:
@@ -267,7 +332,10 @@ def _requests(measured: Measurements) -> str:
 
 
 def _headline(measured: Measurements) -> str:
-    return f"{_kafka(measured)}\nBrokers and load share one disk and {measured.machine}."
+    return (
+        f"{_kafka(measured)} Figures are medians of alternating runs, with their range.\n"
+        f"Brokers and load share one disk and {measured.machine}."
+    )
 
 
 BLOCKS: dict[str, Callable[[Measurements], str]] = {
@@ -276,12 +344,13 @@ BLOCKS: dict[str, Callable[[Measurements], str]] = {
     "keyed-disk": _keyed_disk,
     "keyed-cloud": _keyed_cloud,
     "keyed-unlimited": _keyed_unlimited,
+    "small-batches": _small_batches,
     "backfill": _backfill,
     "broker": _broker,
     "replication": _replication,
     "partitions": _partitions,
     "planner": _planner,
-    "tls": lambda measured: _listed(measured.objects("tls --duration 3s"), "benchmark"),
+    "tls": _tls,
     "scrub": _scrub,
     "queues": _queues,
     "tiering": _tiering,

@@ -1,12 +1,12 @@
 """The charts of docs/reference/benchmarks.md."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 import matplotlib
 from matplotlib.figure import Figure as Canvas
 
-from .blocks import KEYED_AT_RATE, KEYED_UNLIMITED, P50, THROUGHPUT, Metric
+from .blocks import P50, THROUGHPUT, Metric, keyed_runs_at_rate, keyed_runs_unlimited
 from .measurements import Comparison, Measurements
 from .pages import number
 
@@ -15,11 +15,14 @@ _BAR_WIDTH = 0.38
 _STYLE = {"svg.fonttype": "none", "svg.hashsalt": "dmq", "axes.spines.top": False, "axes.spines.right": False}
 
 
-def draw_charts(measured: Measurements, folder: Path) -> None:
-    at_rate, unlimited = measured.comparisons(KEYED_AT_RATE), measured.comparisons(KEYED_UNLIMITED)
+def draw_charts(parts: Collection[str], measured: Measurements, folder: Path) -> None:
     with matplotlib.rc_context(_STYLE):
-        _draw_keyed(at_rate, P50, "median acknowledgement, ms", folder / "keyed-latency.svg")
-        _draw_keyed(unlimited, THROUGHPUT, "throughput, MB/s", folder / "keyed-throughput.svg")
+        if "keyed-at-rate" in parts:
+            runs = keyed_runs_at_rate(measured)
+            _draw_keyed(runs, P50, "median acknowledgement, ms", folder / "keyed-latency.svg")
+        if "keyed-unlimited" in parts:
+            runs = keyed_runs_unlimited(measured)
+            _draw_keyed(runs, THROUGHPUT, "throughput, MB/s", folder / "keyed-throughput.svg")
 
 
 def _draw_keyed(runs: Sequence[Comparison], metric: Metric, label: str, file: Path) -> None:
@@ -30,8 +33,8 @@ def _draw_keyed(runs: Sequence[Comparison], metric: Metric, label: str, file: Pa
         shown = [run for run in runs if run.settings["nodes"] == nodes]
         figures = [run.figure(*metric) for run in shown]
         series = [
-            ("synced (default)", "#2563eb", -0.5, [figure.value for figure in figures]),
-            ("page cache", "#a8b1bd", 0.5, [figure.baseline or 0 for figure in figures]),
+            ("synced (default)", "#2563eb", -0.5, [figure.value.median for figure in figures]),
+            ("page cache", "#a8b1bd", 0.5, [one.baseline.median if one.baseline else 0 for one in figures]),
         ]
         for name, colour, shift, values in series:
             places = [index + shift * _BAR_WIDTH for index in range(len(shown))]

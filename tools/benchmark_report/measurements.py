@@ -4,8 +4,10 @@ import json
 import os
 import platform
 import re
+import statistics
 import subprocess
 import sys
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -15,15 +17,46 @@ class ReportError(Exception):
     """The report cannot be made; the text says why."""
 
 
+# With fewer runs, one outlier moves the median.
+LEAST_RUNS = 3
+
+
+@dataclass(frozen=True)
+class Spread:
+    """The median and the range of one value over several runs."""
+
+    median: float
+    lowest: float
+    highest: float
+
+    @staticmethod
+    def of(values: Iterable[float]) -> "Spread":
+        ordered = sorted(values)
+        return Spread(statistics.median(ordered), ordered[0], ordered[-1])
+
+
 @dataclass(frozen=True)
 class Figure:
-    """The medians of one metric, for dmq and for its baseline."""
+    """One metric, for dmq and for what it is compared with."""
 
-    value: float
-    baseline: float | None
-    # The median of the ratios of neighbouring runs, so not exactly value / baseline.
-    ratio: float | None
-    references: dict[str, float]
+    value: Spread
+    baseline: Spread | None
+    # The ratios of runs in the same round, so their median is not exactly value / baseline.
+    ratio: Spread | None
+    references: dict[str, Spread]
+
+
+def _read_figure(fields: dict[str, Any], divisor: int) -> Figure:
+    def spread(median: float, bounds: dict[str, float], divisor: int = divisor) -> Spread:
+        return Spread(median / divisor, bounds["lowest"] / divisor, bounds["highest"] / divisor)
+
+    references = fields.get("referenceRanges", {})
+    return Figure(
+        spread(fields["median"], fields["range"]),
+        spread(fields["baselineMedian"], fields["baselineRange"]) if "baselineRange" in fields else None,
+        spread(fields["ratio"], fields["ratioRange"], 1) if "ratioRange" in fields else None,
+        {name: spread(fields["references"][name], bounds) for name, bounds in references.items()},
+    )
 
 
 class Comparison:
@@ -42,13 +75,7 @@ class Comparison:
         for found in self._figures:
             divisor = 1000 if (found["unit"], unit) == ("us", "ms") else 1
             if found["name"] == name and (found["unit"] == unit or divisor > 1):
-                baseline, references = found["baselineMedian"], found.get("references", {})
-                return Figure(
-                    found["median"] / divisor,
-                    None if baseline is None else baseline / divisor,
-                    found["ratio"],
-                    {key: value / divisor for key, value in references.items() if value is not None},
-                )
+                return _read_figure(found, divisor)
         raise ReportError(f'"{self.title}" has no figure "{name}" in {unit}')
 
 
@@ -56,8 +83,16 @@ class Measurements:
     """The output of each command of one run. It is saved after each, so that the run can be continued."""
 
     def __init__(
-        self, program: Path, directory: Path, file: Path, *, continues: bool, kafka: Path | None = None
+        self,
+        program: Path,
+        directory: Path,
+        file: Path,
+        *,
+        continues: bool,
+        kafka: Path | None = None,
+        runs: int = LEAST_RUNS,
     ) -> None:
+        self._runs = runs
         self._kafka = kafka
         self.kafka_version = _kafka_version(kafka) if kafka else "none was given"
         self._program = program
@@ -71,11 +106,14 @@ class Measurements:
                 raise ReportError(f"{file} is from another machine: {saved['machine']}")
             if saved.get("kafka") != self.kafka_version:
                 raise ReportError(f"{file} is from a run with another --kafka")
+            if saved.get("runs") != runs:
+                raise ReportError(f"{file} is from a run with another --repeat")
             self._outputs = saved["outputs"]
 
-    def text(self, command: str, *options: str) -> str:
-        if command not in self._outputs:
-            print(f"dmq-bench {command}", file=sys.stderr, flush=True)
+    def text(self, command: str, *options: str, run: int = 1) -> str:
+        key = command if run == 1 else f"{command} (run {run})"
+        if key not in self._outputs:
+            print(f"dmq-bench {key}", file=sys.stderr, flush=True)
             # The dirty pages of one benchmark would keep the disk busy during the next.
             os.sync()
             finished = subprocess.run(
@@ -83,25 +121,43 @@ class Measurements:
             )
             if finished.returncode != 0:
                 raise ReportError(f"dmq-bench {command} has failed; --continue runs it again")
-            self._outputs[command] = finished.stdout
-            saved = {"machine": self.machine, "kafka": self.kafka_version, "outputs": self._outputs}
+            self._outputs[key] = finished.stdout
+            saved = {
+                "machine": self.machine,
+                "kafka": self.kafka_version,
+                "runs": self._runs,
+                "outputs": self._outputs,
+            }
             self._file.write_text(json.dumps(saved, indent=1), encoding="utf-8")
-        return self._outputs[command]
+        return self._outputs[key]
 
-    def objects(self, command: str, *options: str) -> list[dict[str, Any]]:
-        output = self.text(command, "--json", "--directory", str(self._directory), *options)
+    def objects(self, command: str, *options: str, run: int = 1) -> list[dict[str, Any]]:
+        output = self.text(command, "--json", "--directory", str(self._directory), *options, run=run)
         return [json.loads(line) for line in output.splitlines()]
 
-    def comparisons(self, command: str) -> list[Comparison]:
-        return [Comparison(fields) for fields in self.objects(command)]
+    def repeated(self, command: str, key: str) -> dict[str, dict[str, list[float]]]:
+        """Repeats a command that measures each of its loads once, so that the loads alternate.
 
-    def comparison(self, command: str) -> Comparison:
-        (only,) = self.comparisons(command)
+        Returns the values of all runs by load and figure. The field `key` has the name of a line's load.
+        """
+        loads: dict[str, dict[str, list[float]]] = {}
+        for run in range(1, self._runs + 1):
+            for line in self.objects(command, run=run):
+                figures = loads.setdefault(line[key], {})
+                for name, value in line.items():
+                    if isinstance(value, int | float):
+                        figures.setdefault(name, []).append(value)
+        return loads
+
+    def comparisons(self, command: str, *options: str) -> list[Comparison]:
+        return [Comparison(fields) for fields in self.objects(f"{command} --repeat {self._runs}", *options)]
+
+    def comparison(self, command: str, *options: str) -> Comparison:
+        (only,) = self.comparisons(command, *options)
         return only
 
     def beside_kafka(self, command: str) -> Comparison:
-        (only,) = self.objects(command, *(["--kafka", str(self._kafka)] if self._kafka else []))
-        return Comparison(only)
+        return self.comparison(command, *(["--kafka", str(self._kafka)] if self._kafka else []))
 
 
 def _kafka_version(folder: Path) -> str:

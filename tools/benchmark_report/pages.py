@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Sequence
 
-from .measurements import ReportError
+from .measurements import ReportError, Spread
 
 _BEGIN = "<!-- tools/bench report: "
 _BLOCK = re.compile(rf"({_BEGIN}([\w-]+) -->\n)(?:(?!{_BEGIN}).)*?(<!-- end -->)", re.DOTALL)
@@ -17,14 +17,30 @@ def number(value: float | None) -> str:
     return f"{rounded:,.{0 if rounded >= 100 else 1 if rounded >= 10 else 2}f}"
 
 
+def cell(values: Spread | None) -> str:
+    """The median, and the range if the runs differ."""
+    if values is None:
+        return ""
+    lowest, highest = number(values.lowest), number(values.highest)
+    return number(values.median) + ("" if lowest == highest else f" ({lowest}..{highest})")
+
+
 def table(header: Sequence[str], rows: Iterable[Sequence[str]], text_columns: int = 1) -> str:
     """The columns after the first `text_columns` have numbers, and are aligned to the right."""
     rule = ["---"] * text_columns + ["---:"] * (len(header) - text_columns)
     return "\n".join(f"| {' | '.join(row)} |" for row in [header, rule, *rows])
 
 
-def fill_blocks(page: str, content: Callable[[str], str]) -> str:
-    """Replaces what is between `<!-- tools/bench report: NAME -->` and `<!-- end -->` by `content(NAME)`."""
+def fill_blocks(page: str, content: Callable[[str], str | None]) -> str:
+    """Replaces what is between `<!-- tools/bench report: NAME -->` and `<!-- end -->` by `content(NAME)`.
+
+    A block stays as it is if that is None.
+    """
     if len(_BLOCK.findall(page)) != page.count(_BEGIN):
         raise ReportError("a generated block lacks its <!-- end -->")
-    return _BLOCK.sub(lambda block: f"{block[1]}\n{content(block[2])}\n\n{block[3]}", page)
+
+    def filled(block: re.Match[str]) -> str:
+        text = content(block[2])
+        return block[0] if text is None else f"{block[1]}\n{text}\n\n{block[3]}"
+
+    return _BLOCK.sub(filled, page)

@@ -3,10 +3,12 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from .blocks import BLOCKS
-from .measurements import Comparison, Figure, Measurements, ReportError
-from .pages import fill_blocks, number
+from .measurements import Comparison, Figure, Measurements, ReportError, Spread
+from .pages import cell, fill_blocks, number
+from .parts import PARTS, measure_parts
 
 
 class ReportTests(unittest.TestCase):
@@ -15,6 +17,7 @@ class ReportTests(unittest.TestCase):
         filled = fill_blocks(page * 2, lambda name: rf"{name} \1")
         self.assertEqual(filled, page.replace("old", "\nx \\1\n") * 2)
         self.assertEqual(fill_blocks(filled, lambda name: rf"{name} \1"), filled)
+        self.assertEqual(fill_blocks(page, {}.get), page)
 
     def test_a_block_without_an_end_does_not_swallow_the_text_before_the_next(self):
         with self.assertRaises(ReportError):
@@ -35,10 +38,32 @@ class ReportTests(unittest.TestCase):
     def test_a_figure_is_converted_or_refused_but_never_shown_in_a_wrong_unit(self):
         figure = {"name": "p50", "unit": "us", "median": 3000, "baselineMedian": 1500, "ratio": 2}
         figure["references"] = {"C": 500, "other": None}
+        figure["range"] = figure["baselineRange"] = {"lowest": 1000, "highest": 4000}
+        figure["ratioRange"] = {"lowest": 1, "highest": 3}
+        figure["referenceRanges"] = {"C": {"lowest": 250, "highest": 750}}
+        expected = Figure(Spread(3, 1, 4), Spread(1.5, 1, 4), Spread(2, 1, 3), {"C": Spread(0.5, 0.25, 0.75)})
         run = Comparison({"benchmark": "b", "settings": {}, "figures": [figure]})
-        self.assertEqual(run.figure("p50", "ms"), Figure(3, 1.5, 2, {"C": 0.5}))
+        self.assertEqual(run.figure("p50", "ms"), expected)
         with self.assertRaises(ReportError):
             run.figure("p50", "s")
+
+    def test_a_repeated_command_gives_medians_with_their_range(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        measured = Measurements(Path("dmq-bench"), folder, folder / "results.json", continues=False)
+        runs = [mock.Mock(returncode=0, stdout=json.dumps({"load": "a", "x": x, "y": 1})) for x in (9, 1, 2)]
+        with mock.patch("subprocess.run", side_effect=runs), mock.patch("os.sync"):
+            figures = measured.repeated("tls", "load")["a"]
+        self.assertEqual([cell(Spread.of(one)) for one in figures.values()], ["2.00 (1.00..9.00)", "1.00"])
+
+    def test_a_part_from_another_machine_says_so(self):
+        self.enterContext(
+            mock.patch.dict(BLOCKS, {name: lambda _: "table" for name in BLOCKS if name != "machine"})
+        )
+        measured = mock.Mock(machine="B")
+        self.assertEqual(measure_parts(["tls"], measured, "Machine: B."), {"tls": "table"})
+        self.assertEqual(measure_parts(["tls"], measured, "Machine: A."), {"tls": "table\n\nMeasured on B."})
+        everything = dict.fromkeys(BLOCKS, "table") | {"machine": "Machine: B."}
+        self.assertEqual(measure_parts(PARTS, measured, "Machine: A."), everything)
 
     def test_a_run_is_continued_only_on_request_and_on_its_machine(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
