@@ -70,7 +70,7 @@ let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
     "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas",
     "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
-    "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
+    "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror", "Replication",
 ]
 
 // Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own; tools/fuzz

@@ -66,7 +66,7 @@ extension APITable {
         .controllerRegistration: .cluster(.clusterAction), .unregisterController: .cluster(.alter),
         .brokerRegistration: .cluster(.clusterAction), .brokerHeartbeat: .cluster(.clusterAction),
         .allocateProducerIDs: .cluster(.clusterAction), .alterPartition: .cluster(.clusterAction),
-        .commitRemoteLog: .cluster(.clusterAction),
+        .commitRemoteLog: .cluster(.clusterAction), .replicaStream: .cluster(.clusterAction),
         .scrub: .cluster(.clusterAction).or(.cluster(.describe)), .readReplica: .cluster(.clusterAction),
         .setAside: .cluster(.describe),
         .schemaRegistry: .topic(.describe), .readSchemas: .cluster(.clusterAction),

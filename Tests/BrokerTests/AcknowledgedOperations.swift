@@ -48,7 +48,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .describeClientQuotas, .describeQuorum, .describeCluster, .describeProducers, .describeTransactions,
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
-        .envelope, .reportLoad, .readReplica, .readSchemas,
+        .envelope, .reportLoad, .readReplica, .replicaStream, .readSchemas,
         // Without damage. SystemTests/test_damage.py kills a node that has given records up.
         .scrub,
         // Without set-aside records. SetAsideTests cuts the power after a discard.

@@ -26,7 +26,7 @@ import Testing
         .initializeShareGroupState, .readShareGroupState, .writeShareGroupState, .deleteShareGroupState,
         .readShareGroupStateSummary,
         // Between nodes.
-        .commitRemoteLog, .readReplica, .readSchemas,
+        .commitRemoteLog, .readReplica, .replicaStream, .readSchemas,
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
         .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
         .updateMirror, .mirrorProgress,

@@ -54,6 +54,7 @@ struct DynamicSettingTests {
         "max.connections": Values("1000", "2000"), "max.connections.per.ip": Values("1000", "2000"),
         "max.connections.per.ip.overrides": Values("10.0.0.1:7", "10.0.0.1:8"),
         "max.connection.creation.rate": Values("1000", "2000"),
+        "dmq.replica.stream.enable": Values("false", "false"),
         "dmq.log.level": Values("warn", "error"), "producer.id.expiration.ms": Values("1000", "2000"),
         "log.cleaner.threads": Values("2", "3"), "cordoned.log.dirs": Values("*", "*"),
         "log.cleaner.dedupe.buffer.size": Values("2000000", "3000000"),
@@ -124,6 +125,7 @@ struct DynamicSettingTests {
                     lines.append("in sync \(leader.assignment.minimumInSyncReplicas)")
                 }
             }
+            lines.append("streams \(core.replicas.settings.usesStreams)")
             let throttles = core.replicas.throttles
             lines.append("replication \(throttles.leader.rate ?? -1) \(throttles.follower.rate ?? -1)")
             if let storage = lane.siblings.remoteStorage {

@@ -38,6 +38,7 @@ extension SampleRequests {
         }
         try visitAll(visitor) { _ in SetAsideRequest() }
         try visitAll(visitor) { _ in ReadReplicaRequest(topicID: topicID) }
+        try visitAll(visitor) { _ in ReplicaStreamRequest(replicaID: 7) }
         try visitAll(visitor) { _ in Self.registration }
         try visitAll(visitor) { _ in ReadSchemasRequest(topicID: topicID) }
         try visitAll(visitor) { _ in

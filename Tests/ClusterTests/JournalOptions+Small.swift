@@ -15,6 +15,8 @@ extension JournalOptions {
         options.overlapNanoseconds = 100_000
         options.maximumByteCount = 40 << (10 + Int(generator.next() % 4))
         options.writeBackByteCount = 4 << 10
+        options.tailByteCount = 512 << Int(generator.next() % 4)
+        options.tailAgeNanoseconds = 300_000_000
         return options
     }
 }

@@ -139,7 +139,6 @@ struct BenchTests {
                     $0.durability = .synced
                     $0.appenderCount = 8
                     $0.partitionCount = 2
-                    $0.appendMethod = .queued
                 }
             ),
             (.append, { $0.backEnd = .epoll }),

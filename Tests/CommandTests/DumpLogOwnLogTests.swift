@@ -22,8 +22,7 @@ struct DumpLogOwnLogTests {
         configuration.durability = .pageCache
         let directory = LogDirectory(path: root, fileSystem: PosixFileSystem())
         let lane = LogLane(
-            queue: try AppendQueues.make(.auto, log: .silent), timeSource: SystemClock(),
-            appendMethod: .direct)
+            queue: try AppendQueues.make(.auto, log: .silent), timeSource: SystemClock())
         let path = "\(root)/events-0"
         let log = try PartitionLog.open(
             LogOpening(

@@ -30,11 +30,11 @@ struct EndureTests {
 
     @Test(
         "killed again and again, it holds every record that it had reported as synced",
-        arguments: ["io_uring", "epoll"], ["direct", "queued"])
-    func kills(backEnd: String, appendMethod: String) throws {
+        arguments: ["io_uring", "epoll"])
+    func kills(backEnd: String) throws {
         let directory = FileManager.default.temporaryDirectory.appendingPathComponent("endure-\(UUID())").path
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        let options = ["--directory", directory, "--back-end", backEnd, "--road", appendMethod]
+        let options = ["--directory", directory, "--back-end", backEnd]
         var promised = 0
         for round in 0..<8 {
             let (process, output) = try start(["endure"] + options)

@@ -42,8 +42,14 @@ struct RequestCostTests {
             }
         }
 
+        /// Tails take new buffers after each pause, so their count would depend on the machine's speed.
+        /// `AllocationTests` of the storage engine count them with a simulated clock.
         @Test("nor do they allocate with syncs, and with partitions on other lanes")
-        func syncedLanes() throws { _ = try costs(["--durability", "synced", "--set", "dmq.lanes=2"]) }
+        func syncedLanes() throws {
+            _ = try costs([
+                "--durability", "synced", "--set", "dmq.lanes=2", "--set", "dmq.tail.memory.bytes=0",
+            ])
+        }
     #endif
 
     @Test("a profile names a function once, and later by its number")

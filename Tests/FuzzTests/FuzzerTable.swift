@@ -1,7 +1,8 @@
 /// Every fuzzer there is. CI runs each of them briefly, `tools/fuzz NAME` runs one under libFuzzer.
 let allFuzzers: [Fuzzer] =
     commandLineFuzzers + producerFuzzers + recordFuzzers + formatFuzzers + messageFuzzers + settingsFuzzers
-    + storeFuzzers + bucketFuzzers + mirrorFuzzers + protobufFuzzers + jsonSchemaFuzzers + avroFuzzers
+    + storeFuzzers + bucketFuzzers + mirrorFuzzers + streamFuzzers + protobufFuzzers + jsonSchemaFuzzers
+    + avroFuzzers
     + registryFuzzers
     + metadataFuzzers + securityFuzzers + keystoreFuzzers + telemetryFuzzers + journalFuzzers
 

@@ -24,20 +24,17 @@ private final class DiskLog: PartitionLogObserver {
         case producer, idempotentProducer, leader
     }
 
-    /// An append queue, the append method, and what appends wait for.
+    /// An append queue, and what appends wait for.
     struct Way: Sendable, CustomTestStringConvertible {
         let queue: AppendQueueChoice
-        let appendMethod: AppendMethod
         let isDurable: Bool
 
         var testDescription: String {
-            "\(queue.rawValue), \(appendMethod.rawValue), \(isDurable ? "synced" : "page cache")"
+            "\(queue.rawValue), \(isDurable ? "synced" : "page cache")"
         }
 
         static let all = [AppendQueueChoice.ioUring, .epoll].flatMap { queue in
-            AppendMethod.allCases.flatMap { appendMethod in
-                [false, true].map { Way(queue: queue, appendMethod: appendMethod, isDurable: $0) }
-            }
+            [false, true].map { Way(queue: queue, isDurable: $0) }
         }
     }
 
@@ -50,8 +47,7 @@ private final class DiskLog: PartitionLogObserver {
         let fileSystem = PosixFileSystem()
         try fileSystem.createDirectory(path)
         lane = LogLane(
-            queue: try AppendQueues.make(way.queue, log: .silent), timeSource: SystemClock(),
-            appendMethod: way.appendMethod)
+            queue: try AppendQueues.make(way.queue, log: .silent), timeSource: SystemClock())
         log = try PartitionLog.open(
             LogOpening(partition: LogFixture.partition, path: path + "/events-0"),
             in: LogDirectory(path: path, fileSystem: fileSystem), lane: lane)
@@ -62,7 +58,7 @@ private final class DiskLog: PartitionLogObserver {
                 leaderEpoch: 1, producerID: source == .idempotentProducer ? 7 : -1,
                 producerEpoch: source == .idempotentProducer ? 0 : -1)
         }
-        log.observer = self
+        log.observer = WeakLogObserver(self)
     }
 
     deinit { try? FileManager.default.removeItem(atPath: path) }
@@ -147,11 +143,32 @@ struct AllocationTests {
         #expect(count == 0)
     }
 
+    @Test("tails allocate for each of their buffers, and not for each append")
+    func tails() throws {
+        let fixture = try JournalFixture(logCount: 64, journalByteCount: 4 << 20)
+        var (count, appendCount): (UInt64, UInt64) = (0, 0)
+        for _ in 0..<100 {
+            for log in fixture.logs {
+                let batch = TestBatches.batch(value: [1])
+                appendCount += 1
+                count += try allocations(1) {
+                    _ = try log.appendAsLeader(
+                        batch, leaderEpoch: LeaderEpoch(1), durably: true, mayDeferWrite: true)
+                }
+            }
+            count += allocations(1) { fixture.lane.flush() }
+            fixture.settle()
+        }
+        #expect(fixture.logs.allSatisfy { $0.segments.active.tail != nil })
+        // The simulated disk allocates for each frame.
+        #expect(count < appendCount / 2)
+    }
+
     @Test(
         "reads one after the other, and at random, allocate nothing", arguments: [1, 5000, 100_000],
         [ReadLimit.logEnd, .highWatermark, .lastStableOffset])
     func reads(sliceByteCount: Int, limit: ReadLimit) throws {
-        let way = DiskLog.Way(queue: .epoll, appendMethod: .direct, isDurable: false)
+        let way = DiskLog.Way(queue: .epoll, isDurable: false)
         let disk = try DiskLog(way)
         _ = try allocations(10) { try disk.turn(isDurable: false) }
         try disk.log.roll()

@@ -31,7 +31,7 @@ struct HeldSyncTests {
             #expect(log.syncedEndOffset == .zero)
             #expect(fixture.lane.owesSyncs && fixture.queue.pendingCount == 0)
         }
-        fixture.lane.syncHeld(afterOthers: true)
+        fixture.lane.syncHeld()
         #expect(!fixture.lane.owesSyncs && fixture.lane.holdsSyncs)
         #expect(fixture.queue.pendingCount == 1)
         wait(fixture)
@@ -56,7 +56,7 @@ struct HeldSyncTests {
             if isRequested { log.requestSync() } else { try append(1, to: log) }
             try stream()
             #expect(!fixture.lane.mayDelaySyncs)
-            fixture.lane.syncHeld(afterOthers: true)
+            fixture.lane.syncHeld()
             wait(fixture)
             #expect(log.syncedEndOffset == log.writtenEndOffset)
         }
@@ -69,7 +69,7 @@ struct HeldSyncTests {
         fixture.lane.holdsSyncs = true
         try append(1, to: log)
         fixture.lane.flush()
-        fixture.lane.syncHeld(afterOthers: true)
+        fixture.lane.syncHeld()
         try append(1, to: log)
         fixture.lane.flush()
         // Nothing to hold: the next sync could not begin yet.
@@ -77,7 +77,7 @@ struct HeldSyncTests {
         wait(fixture)
         #expect(log.syncedEndOffset == Offset(1))
         #expect(fixture.lane.owesSyncs && fixture.queue.pendingCount == 0)
-        fixture.lane.syncHeld(afterOthers: true)
+        fixture.lane.syncHeld()
         wait(fixture)
         #expect(log.syncedEndOffset == Offset(2))
     }
@@ -124,35 +124,8 @@ struct HeldSyncTests {
         try append(1, to: log)
         fixture.lane.flush()
         _ = try log.close()
-        fixture.lane.syncHeld(afterOthers: true)
+        fixture.lane.syncHeld()
         #expect(!fixture.lane.owesSyncs && fixture.queue.pendingCount == 0)
-    }
-
-    @Test("Syncs of a directory begin together when those before them have ended, or when told to")
-    func waves() throws {
-        let fixture = try LogFixture()
-        let logs = try (0..<3).map { try fixture.open(number: $0) }
-        fixture.lane.holdsSyncs = true
-        for waitsForOthers in [true, false] {
-            let before = logs[0].logEndOffset
-            try append(1, to: logs[0])
-            fixture.lane.flush()
-            #expect(fixture.lane.owesSyncs)
-            fixture.lane.syncHeld(afterOthers: true)
-            #expect(fixture.queue.pendingCount == 1 && !fixture.lane.holdsBack)
-            for log in logs[1...] { try append(1, to: log) }
-            fixture.lane.flush()
-            // They have nothing to begin before the first is done.
-            #expect(!fixture.lane.owesSyncs && fixture.lane.holdsBack)
-            fixture.lane.syncHeld(afterOthers: waitsForOthers)
-            #expect(fixture.queue.pendingCount == (waitsForOthers ? 1 : 3))
-            wait(fixture)
-            #expect(fixture.lane.owesSyncs == waitsForOthers)
-            fixture.lane.syncHeld(afterOthers: true)
-            #expect(fixture.queue.pendingCount == (waitsForOthers ? 2 : 0))
-            wait(fixture)
-            #expect(logs.allSatisfy { $0.syncedEndOffset == before + 1 })
-        }
     }
 
     @Test(

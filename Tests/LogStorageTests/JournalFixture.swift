@@ -13,6 +13,7 @@ final class JournalFixture {
     private(set) var manager: LogManager!
     private(set) var logs: [PartitionLog] = []
     private var options = JournalOptions()
+    private let tailByteCount: Int
     private var journals: Journals?
     private var otherLanes: [LogManager] = []
     private var generator = SeededGenerator(seed: 1)
@@ -21,7 +22,8 @@ final class JournalFixture {
     static let topicID = TopicID(UniqueID(high: 8, low: 9))
 
     /// Each log gets one record, "first", which is synced in its segment.
-    init(logCount: Int = 1, journalByteCount: Int = 256 << 10) throws {
+    init(logCount: Int = 1, journalByteCount: Int = 256 << 10, tailByteCount: Int = 1 << 20) throws {
+        self.tailByteCount = tailByteCount
         disk = SimulatedDisk(trace: trace)
         options.demandCount = 0
         (options.zeroedByteCount, options.overlapNanoseconds) = (0, 0)
@@ -120,7 +122,9 @@ final class JournalFixture {
             LogStoreConfiguration(directoryPaths: ["/data"]), fileSystem: fileSystem, timeSource: disk.clock,
             logger: sink.logger(), newID: { UniqueID(high: 5, low: 6) })
         let queue = SimulatedAppendQueue(fileSystem, seed: 1)
-        (journals, otherLanes) = (Journals(options: options, makeRunner: SimulatedJobRunner.maker(queue)), [])
+        journals = Journals(
+            options: options, tailByteCount: tailByteCount, makeRunner: SimulatedJobRunner.maker(queue))
+        otherLanes = []
         let manager = LogManager(
             store: store, lane: LogLane(queue: queue, timeSource: disk.clock, journals: journals))
         self.manager = manager

@@ -104,7 +104,7 @@ struct JournalTests {
         node.lane.flush()
         let observer = Observer()
         observer.action = { #expect(throws: Never.self) { try node.logs[1].syncNow() } }
-        node.logs[0].observer = observer
+        node.logs[0].observer = WeakLogObserver(observer)
         node.settle()
         let hasRun = observer.action == nil
         #expect(hasRun)

@@ -16,7 +16,6 @@ final class LogFixture {
     private(set) var lane: LogLane
     var configuration: LogConfiguration
     let recycleByteCount: Int64
-    let appendMethod: AppendMethod
     private var seed: UInt64
 
     static let partition = TopicPartition(topic: "events", partition: 0)
@@ -24,12 +23,10 @@ final class LogFixture {
 
     init(
         configuration: LogConfiguration = LogFixture.smallSegments(), seed: UInt64 = 1,
-        appendMethod: AppendMethod = .direct,
         recycleByteCount: Int64 = 0
     ) throws {
         self.configuration = configuration
         self.seed = seed
-        self.appendMethod = appendMethod
         self.recycleByteCount = recycleByteCount
         clock = SimulatedClock()
         disk = SimulatedDisk(clock: clock)
@@ -38,7 +35,7 @@ final class LogFixture {
         try fileSystem.syncDirectory("/")
         directory = LogDirectory(path: "/data", fileSystem: fileSystem)
         queue = SimulatedAppendQueue(fileSystem, seed: seed)
-        lane = LogLane(queue: queue, timeSource: clock, appendMethod: appendMethod)
+        lane = LogLane(queue: queue, timeSource: clock)
         mountAgain()
     }
 
@@ -61,7 +58,7 @@ final class LogFixture {
             logger: Logger(component: "test", minimumLevel: .debug, sink: sink),
             recycleByteCount: recycleByteCount)
         queue = SimulatedAppendQueue(fileSystem, seed: seed)
-        lane = LogLane(queue: queue, timeSource: clock, appendMethod: appendMethod)
+        lane = LogLane(queue: queue, timeSource: clock)
     }
 
     /// - Parameter number: of the partition.

@@ -24,13 +24,13 @@ struct LogReleaseTests {
 
     @Test(
         "a log that is abandoned with requests in flight is not held, nor is its lane, nor any file",
-        arguments: AppendMethod.allCases, Moment.allCases)
-    func abandoned(appendMethod: AppendMethod, moment: Moment) throws {
+        arguments: Moment.allCases)
+    func abandoned(moment: Moment) throws {
         weak var disk: SimulatedDisk?
         weak var released: PartitionLog?
         let reservations: ReservationCount
         do {
-            let fixture = try LogFixture(appendMethod: appendMethod)
+            let fixture = try LogFixture()
             let log = try fixture.open()
             disk = fixture.disk
             released = log
@@ -44,12 +44,11 @@ struct LogReleaseTests {
     }
 
     @Test(
-        "a log that nobody abandons or closes lets go of its lane all the same",
-        arguments: AppendMethod.allCases)
-    func dropped(appendMethod: AppendMethod) throws {
+        "a log that nobody abandons or closes lets go of its lane all the same")
+    func dropped() throws {
         weak var disk: SimulatedDisk?
         do {
-            let fixture = try LogFixture(appendMethod: appendMethod)
+            let fixture = try LogFixture()
             let log = try fixture.open()
             disk = fixture.disk
             try append(to: log, fixture.lane, until: .submitted)
@@ -59,13 +58,12 @@ struct LogReleaseTests {
     }
 
     @Test(
-        "a log that is closed is not held by the lane that it asked for a flush",
-        arguments: AppendMethod.allCases)
-    func closed(appendMethod: AppendMethod) throws {
+        "a log that is closed is not held by the lane that it asked for a flush")
+    func closed() throws {
         weak var disk: SimulatedDisk?
         weak var released: PartitionLog?
         do {
-            let fixture = try LogFixture(appendMethod: appendMethod)
+            let fixture = try LogFixture()
             do {
                 let log = try fixture.open()
                 released = log
@@ -80,8 +78,8 @@ struct LogReleaseTests {
 
     @Test(
         "a log deleted with appends in flight writes nothing more, and its lane goes on",
-        arguments: AppendMethod.allCases, Moment.allCases)
-    func deleted(appendMethod: AppendMethod, moment: Moment) throws {
+        arguments: Moment.allCases)
+    func deleted(moment: Moment) throws {
         let disk = SimulatedDisk()
         let fileSystem = disk.mount()
         let store = try LogStore(
@@ -90,7 +88,7 @@ struct LogReleaseTests {
         ) { UniqueID(high: 1, low: 2) }
         let queue = SimulatedAppendQueue(fileSystem, seed: 1)
         let manager = LogManager(
-            store: store, lane: LogLane(queue: queue, timeSource: disk.clock, appendMethod: appendMethod))
+            store: store, lane: LogLane(queue: queue, timeSource: disk.clock))
         weak var deleted: PartitionLog?
         do {
             let log = try manager.create(LogFixture.partition, settings: LogFixture.smallSegments())
@@ -102,10 +100,9 @@ struct LogReleaseTests {
         manager.delete(LogFixture.partition, id: (1, 2))
         #expect(deleted == nil)
         let writes = disk.count(.write)
-        let isWriting = appendMethod == .queued && (moment == .flushed || moment == .submitted)
         manager.lane.flush()
         while queue.pendingCount > 0 { manager.lane.poll(waitNanoseconds: nil) }
-        #expect(disk.count(.write) == writes + (isWriting ? 1 : 0))
+        #expect(disk.count(.write) == writes)
         try append(to: other, manager.lane, until: .flushed)
         while queue.pendingCount > 0 { manager.lane.poll(waitNanoseconds: nil) }
         #expect(other.syncedEndOffset == Offset(1))

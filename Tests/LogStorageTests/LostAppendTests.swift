@@ -32,10 +32,10 @@ struct LostAppendTests {
     private static let noRoomForRecords = DiskFault(
         [.write], paths: .hasSuffix(".log"), trigger: .from(1), effect: .fail(.noSpace))
 
-    private func fixture(appendMethod: AppendMethod = .direct) throws -> LogFixture {
+    private func fixture() throws -> LogFixture {
         var configuration = LogFixture.smallSegments()
         configuration.preallocatesSegments = false
-        return try LogFixture(configuration: configuration, appendMethod: appendMethod)
+        return try LogFixture(configuration: configuration)
     }
 
     private func append(
@@ -62,10 +62,9 @@ struct LostAppendTests {
     }
 
     @Test(
-        "producers are known as far as the log goes, at once, when its leader epochs find no room",
-        arguments: AppendMethod.allCases)
-    func exactAtOnce(appendMethod: AppendMethod) throws {
-        let fixture = try fixture(appendMethod: appendMethod)
+        "producers are known as far as the log goes, at once, when its leader epochs find no room")
+    func exactAtOnce() throws {
+        let fixture = try fixture()
         var log = try fixture.open()
         _ = try append(to: log, producer: 5, sequence: 0)
         fixture.settle()
@@ -134,10 +133,9 @@ struct LostAppendTests {
     }
 
     @Test(
-        "a batch is refused whose segment is rolled when that loses the batch before it",
-        arguments: AppendMethod.allCases)
-    func rollThatLoses(appendMethod: AppendMethod) throws {
-        let fixture = try fixture(appendMethod: appendMethod)
+        "a batch is refused whose segment is rolled when that loses the batch before it")
+    func rollThatLoses() throws {
+        let fixture = try fixture()
         let log = try fixture.open()
         _ = try append(to: log, sequence: 0)
         fixture.settle()

@@ -22,9 +22,9 @@ struct PartitionLogTests {
         fixture.settle()
     }
 
-    @Test("reads back what was appended, over many segments", arguments: AppendMethod.allCases)
-    func roundTrip(appendMethod: AppendMethod) throws {
-        let fixture = try LogFixture(appendMethod: appendMethod)
+    @Test("reads back what was appended, over many segments")
+    func roundTrip() throws {
+        let fixture = try LogFixture()
         let log = try fixture.open()
         try fill(log, fixture, count: 300)
         #expect(log.logEndOffset == Offset(300))
@@ -42,9 +42,9 @@ struct PartitionLogTests {
         }
     }
 
-    @Test("syncs at once what is written and not yet synced", arguments: AppendMethod.allCases)
-    func syncNow(appendMethod: AppendMethod) throws {
-        let fixture = try LogFixture(appendMethod: appendMethod)
+    @Test("syncs at once what is written and not yet synced")
+    func syncNow() throws {
+        let fixture = try LogFixture()
         let log = try fixture.open()
         _ = try log.appendAsLeader(TestBatches.batch(), leaderEpoch: LeaderEpoch(0), durably: false)
         fixture.settle()
@@ -53,9 +53,9 @@ struct PartitionLogTests {
         #expect(log.syncedEndOffset == Offset(1))
     }
 
-    @Test("opens without reading after a clean close, and goes on", arguments: AppendMethod.allCases)
-    func cleanRestart(appendMethod: AppendMethod) throws {
-        let fixture = try LogFixture(appendMethod: appendMethod)
+    @Test("opens without reading after a clean close, and goes on")
+    func cleanRestart() throws {
+        let fixture = try LogFixture()
         let log = try fixture.open()
         try fill(log, fixture, count: 200)
         let point = try log.close()
@@ -68,10 +68,10 @@ struct PartitionLogTests {
         #expect(again.damage.isEmpty)
     }
 
-    @Test("keeps every synced record over a power cut", arguments: AppendMethod.allCases, 1...20)
-    func powerCut(appendMethod: AppendMethod, seed: UInt64) throws {
+    @Test("keeps every synced record over a power cut", arguments: 1...20)
+    func powerCut(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
-        let fixture = try LogFixture(seed: seed, appendMethod: appendMethod)
+        let fixture = try LogFixture(seed: seed)
         var log = try fixture.open()
         var synced = Offset.zero
         for round in 0..<6 {

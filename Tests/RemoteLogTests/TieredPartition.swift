@@ -36,7 +36,7 @@ final class TieredPartition {
         try fileSystem.createDirectory("/data")
         store = FolderStore(path: "/bucket", fileSystem: fileSystem)
         lane = LogLane(
-            queue: SimulatedAppendQueue(fileSystem, seed: 1), timeSource: disk.clock, appendMethod: .direct)
+            queue: SimulatedAppendQueue(fileSystem, seed: 1), timeSource: disk.clock)
         policy.sweepMilliseconds = 1
         try elect(segments: segments)
     }

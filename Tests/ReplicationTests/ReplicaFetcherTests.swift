@@ -109,18 +109,20 @@ struct ReplicaFetcherTests {
         #expect(try follower.poll().partitions.map(\.logStartOffset) == [Offset(2)])
     }
 
-    @Test("a poll waits for the sync of the records before, and reports it")
-    func waitsForSync() throws {
+    @Test(
+        "a poll and an immediate request do not go on asking for the same records", arguments: [false, true])
+    func copiesOnce(isAnswerLate: Bool) throws {
         let follower = try FollowerFixture()
+        let other = TopicPartition(topic: "events", partition: 1)
         _ = try follower.follow()
-        follower.answer(try follower.poll(), follower.records(3, at: 0))
-        #expect(follower.requests().isEmpty)
-        follower.now = .milliseconds(1)
-        #expect(follower.requests().isEmpty)
         let poll = try follower.poll()
-        #expect(poll.partitions.map(\.fetchOffset) == [Offset(3)])
-        #expect(poll.partitions.map(\.syncedEndOffset) == [Offset(3)])
-        #expect(follower.fixture.manager.nextEffectTime == nil)
+        _ = try follower.follow(other)
+        let request = try #require(follower.requests().first)
+        follower.answer(poll, .records(nil))
+        if isAnswerLate { follower.now = .seconds(1) }
+        #expect(follower.requests().count == (isAnswerLate ? 1 : 0))
+        follower.answer(request, follower.records(2, at: 0), other)
+        #expect(follower.requests().flatMap(\.partitions).map(\.wantsRecords) == [!isAnswerLate])
     }
 
     @Test("a replica that is not in sync fetches on while its records are being synced")
@@ -138,11 +140,6 @@ struct ReplicaFetcherTests {
         let follower = try FollowerFixture()
         _ = try follower.follow()
         follower.answer(try follower.poll(), follower.records(3, at: 0))
-        #expect(follower.requests().isEmpty)
-        let end = try #require(follower.fixture.manager.nextEffectTime)
-        #expect(end <= follower.now + .milliseconds(5))
-        follower.now = end
-        follower.fixture.manager.tick(now: end)
         let poll = try #require(follower.requests().first)
         #expect(poll.kind == .poll)
         #expect(poll.partitions.map(\.syncedEndOffset) == [.zero])

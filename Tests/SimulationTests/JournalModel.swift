@@ -26,8 +26,12 @@ final class JournalModel: PartitionLogObserver {
     /// The highest offsets that the log has reported since its last truncation.
     private(set) var syncedOffset: Int64 = 0
     private(set) var writtenOffset: Int64 = 0
+    /// The end of the last undeferred append that the log has reported as written.
+    private var fileOffset: Int64 = 0
     /// The end of the last append that asked for a sync.
     var requestedOffset: Int64 = 0
+    /// The end of the last append that was not allowed to stay in memory.
+    var undeferredOffset: Int64 = 0
     /// Retention may have deleted the records below this offset.
     var keptOffset: Int64 = 0
     /// An unfinished truncation or deletion may have removed the records from this offset on.
@@ -44,9 +48,13 @@ final class JournalModel: PartitionLogObserver {
         self.topicID = topicID
     }
 
+    /// The records below this offset survive the end of the process.
+    var offsetAfterKill: Int64 { max(syncedOffset, fileOffset) }
+
     func logAdvanced(_ log: PartitionLog) {
         syncedOffset = max(syncedOffset, log.syncedEndOffset.rawValue)
         writtenOffset = max(writtenOffset, log.writtenEndOffset.rawValue)
+        if undeferredOffset <= writtenOffset { fileOffset = max(fileOffset, undeferredOffset) }
         if writtenOffset > 0 { formerRecords = [:] }
     }
 
@@ -57,7 +65,7 @@ final class JournalModel: PartitionLogObserver {
 
     func attach(_ log: PartitionLog) {
         self.log = log
-        log.observer = self
+        log.observer = WeakLogObserver(self)
         isDeleted = false
         noteEnd()
     }
@@ -77,6 +85,8 @@ final class JournalModel: PartitionLogObserver {
     func removeRecords(from offset: Int64) {
         records = records.filter { $0.key < offset }
         requestedOffset = min(requestedOffset, offset)
+        if undeferredOffset > offset { undeferredOffset = 0 }
+        fileOffset = min(fileOffset, offset)
     }
 
     /// Lets compaction remove the records that a later one below `endOffset` supersedes.

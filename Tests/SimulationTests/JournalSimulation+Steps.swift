@@ -35,7 +35,7 @@ extension JournalSimulation {
         case 9: flush(lane.manager.lane)
         case 10:
             note("sync held")
-            lane.manager.lane.syncHeld(afterOthers: generator.chance(1, in: 2))
+            lane.manager.lane.syncHeld()
         case 11..<16:
             note("complete")
             for _ in 0...draw(4) { (generator.chance(1, in: 2) ? lane.queue : journalQueue)?.step() }
@@ -51,9 +51,11 @@ extension JournalSimulation {
     private func append(to model: JournalModel) throws {
         guard let log = model.log, log.directory.failure == nil else { return }
         let (isLeader, durably) = (generator.chance(1, in: 2), generator.chance(7, in: 8))
+        let defers = durably && generator.chance(4, in: 5)
         let first = log.logEndOffset.rawValue
         let end = first + Int64(isLeader ? 1 : 1 + draw(3))
-        note("append \(model.partition) \(first)..<\(end)\(durably ? "" : " unsynced")")
+        let manner = (durably ? "" : " unsynced") + (defers ? " deferred" : "")
+        note("append \(model.partition) \(first)..<\(end)\(manner)")
         var bytes: [UInt8] = []
         for offset in first..<end {
             nextNumber += 1
@@ -66,15 +68,17 @@ extension JournalSimulation {
         let batches = BufferSlice(IOBuffer(copying: bytes))
         do {
             if isLeader {
-                _ = try log.appendAsLeader(batches, leaderEpoch: LeaderEpoch(1), durably: durably)
+                _ = try log.appendAsLeader(
+                    batches, leaderEpoch: LeaderEpoch(1), durably: durably, mayDeferWrite: defers)
             } else {
-                _ = try log.appendAsFollower(batches, durably: durably)
+                _ = try log.appendAsFollower(batches, durably: durably, mayDeferWrite: defers)
             }
         } catch {
             if log.directory.failure == nil { model.removeRecords(from: log.logEndOffset.rawValue) }
             throw error
         }
         if durably { model.requestedOffset = end }
+        if !defers { model.undeferredOffset = end }
     }
 
     private func flush(_ lane: LogLane) {
@@ -82,6 +86,7 @@ extension JournalSimulation {
         note(lane.holdsSyncs ? "flush without syncs" : "flush")
         lane.flush()
         lane.holdsSyncs = false
+        _ = lane.writeDueTails(now: disk.clock.monotonicNanoseconds())
     }
 
     /// A lane that has nothing left to do has synced all that was asked for.

@@ -71,6 +71,8 @@ final class JournalSimulation {
         options.overlapNanoseconds = 0
         options.maximumByteCount = options.growthByteCount * Int(1 + generator.next() % 3)
         options.writeBackByteCount = 1024 << Int(generator.next() % 4)
+        options.tailByteCount = options.writeBackByteCount / 2
+        (options.tailAgeNanoseconds, options.tailPauseNanoseconds) = (20_000_000, 5_000_000)
         return options
     }
 
@@ -216,7 +218,7 @@ final class JournalSimulation {
         disk.liftFaults()
         disk.killProcesses(&generator)
         try leaveProcess()
-        try restart { keepsWritten ? $0.writtenOffset : $0.syncedOffset }
+        try restart { keepsWritten ? $0.offsetAfterKill : $0.syncedOffset }
         count("kills")
     }
 
@@ -250,6 +252,7 @@ final class JournalSimulation {
     /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
     private func leaveProcess() throws {
         countStatistics()
+        count("lost tails", models.count { $0.log?.commit.tail.isEmpty == false })
         abandonLogs()
         for model in models { model.detach() }
         checkpointRounds = [:]
@@ -297,7 +300,8 @@ final class JournalSimulation {
                 job.perform()
             }
         }
-        return Journals(options: options, makeRunner: makeRunner)
+        return Journals(
+            options: options, tailByteCount: seed % 4 == 3 ? 5000 : 1 << 20, makeRunner: makeRunner)
     }
 
     /// Lets the journals' threads or a lane take a step.

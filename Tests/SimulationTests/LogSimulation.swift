@@ -23,7 +23,6 @@ final class LogSimulation {
     let census: Census
     let sink = RecordingLogSink()
     let settings: LogConfiguration
-    let appendMethod: AppendMethod
     let recycleByteCount: Int64
     /// Set for half of the seeds. Only a log with a topic ID uses the journal.
     let topicID: TopicID?
@@ -87,7 +86,6 @@ final class LogSimulation {
         var generator = SeededGenerator(seed: seed)
         disk = SimulatedDisk(seed: generator.next(), clock: clock)
         census = Census(disk)
-        appendMethod = generator.chance(1, in: 2) ? .direct : .queued
         recycleByteCount = generator.chance(1, in: 2) ? 1 << 20 : 0
         var settings = LogConfiguration()
         settings.segmentByteCount = Int(2400 + generator.next() % 4096)
@@ -123,7 +121,7 @@ final class LogSimulation {
 
     func adoptLog(_ log: PartitionLog) {
         self.log = log
-        log.observer = listener
+        log.observer = WeakLogObserver(listener)
         census.note(log, "log")
         census.note(log.commit, "group commit")
         existence = log.pendingCreation == nil ? .there : .undecided
@@ -161,7 +159,7 @@ final class LogSimulation {
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
         let lane = LogLane(
-            queue: queue, timeSource: clock, appendMethod: appendMethod,
+            queue: queue, timeSource: clock,
             journals: Journals(options: journalOptions, makeRunner: SimulatedJobRunner.maker(queue)))
         manager = LogManager(store: store, lane: lane)
         if seed % 3 != 0 {

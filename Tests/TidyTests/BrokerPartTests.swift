@@ -5,7 +5,7 @@ import Testing
 private let brokerParts = [
     "Core/Waiting", "Core/Configuration", "Core/Counters", "Core/Peers", "Core/Quotas", "Core/LaneState",
     "Core/Controller", "Core/Disks", "Core/Replicas", "Core/Lane", "Core/Quorum", "Core/Produce",
-    "Core/Fetch",
+    "Core/Fetch", "Core/Feeds",
     "Core/Writing", "Coordinators", "Handlers", "Routing", "Metrics", "Services", "Assembly",
 ]
 

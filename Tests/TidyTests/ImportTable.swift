@@ -301,6 +301,7 @@ let moduleRules: [ModuleRule] = [
             "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas",
             "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
+            "Replication",
         ],
         system: testing),
     ModuleRule(

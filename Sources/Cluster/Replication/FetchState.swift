@@ -17,6 +17,13 @@ struct FetchState {
     var failureCount = 0
     /// What the leader sent could not be appended.
     var hasRefused = false
+    /// Whether a fetch has brought records in this leader epoch, and since the replica has left a stream.
+    /// Partitions without traffic need no stream.
+    var hasFetchedRecords = false
+    /// The replica joins no stream before this time, because the leader has ended its slot.
+    var streamTime = Duration.zero
+    /// The leader's lane with the partition; nil until the leader names one.
+    var leaderLane: Int?
 
     /// Whether the replica is not as `last` says.
     func hasChanges(of replica: FollowerReplica, since last: ReplicaFetchPartition?) -> Bool {
@@ -36,10 +43,11 @@ struct FetchState {
         return request
     }
 
-    /// For an immediate request: wants records only if the poll that waits does not ask for them.
+    /// For an immediate request: wants records only if the poll that waits does not ask for them. A poll
+    /// with a lower offset brings them too.
     mutating func tell(_ replica: FollowerReplica) -> ReplicaFetchPartition {
         var request = replica.request
-        if let session, session.fetchOffset == request.fetchOffset,
+        if let session, session.fetchOffset <= request.fetchOffset,
             session.currentLeaderEpoch == request.currentLeaderEpoch, session.topicID == request.topicID
         {
             request.wantsRecords = false

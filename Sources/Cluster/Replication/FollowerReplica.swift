@@ -10,8 +10,13 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     public private(set) var log: PartitionLog
     public private(set) var assignment: PartitionAssignment
     /// Asks the leader; nil while there is none. Cleared by the fetcher's `deinit`, which is cheaper than a
-    /// weak reference; see `ObserverRelay`.
+    /// weak reference.
     unowned var fetcher: ReplicaFetcher?
+    /// The stream on which the leader pushes the records; nil while they are fetched.
+    var stream: ReplicaStream?
+    var streamSlot = 0
+    /// What was last reported on that stream.
+    var reportedOffsets = StreamOffsets()
     /// What the fetcher remembers of this partition.
     var fetchState = FetchState()
     /// What the leader of this epoch has said last, to be followed once the records are written.
@@ -24,7 +29,6 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private var beganDamaged = false
     /// The high watermark is still that of a checkpoint, which may be far behind the committed records.
     var hasStaleHighWatermark = false
-    private lazy var observer = ObserverRelay(to: self)
     /// How many answers of leaders wait for file work of the log.
     var fileWaitCount = 0
     /// See FollowerReplica+Tiering.swift.
@@ -34,7 +38,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     init(log: PartitionLog, assignment: PartitionAssignment) {
         self.log = log
         self.assignment = assignment
-        log.observer = observer
+        log.observer = self
         // What recovery found above the recovery point may not be on the disk yet.
         if isSynced { log.requestSync() }
     }
@@ -69,13 +73,6 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     /// Whether all of the log is in its file. Only then may the leader be told where it ends.
     var isWritten: Bool { log.writtenEndOffset == log.logEndOffset }
 
-    /// Whether records of the log wait for a sync that is to end soon. While a replica catches up, the rate
-    /// at which it gets records counts for more.
-    func awaitsSync(nodeID: Int32) -> Bool {
-        isSynced && log.syncedEndOffset < log.logEndOffset && log.directory.failure == nil
-            && assignment.inSyncReplicas.contains(nodeID)
-    }
-
     // MARK: What metadata says
 
     func update(_ new: PartitionAssignment) {
@@ -84,6 +81,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         let isElected = new.leaderEpoch != leaderEpoch
         if isElected { leaderOffsets = nil }
         assignment = new
+        if isElected || fetcher.map({ new.inSyncReplicas.contains($0.context.nodeID) }) != true {
+            leaveStream()
+        }
         // Consumers that name their leader epoch have to learn of the election.
         if isElected { wakeConsumers() }
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
@@ -100,7 +100,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     func move(to log: PartitionLog) {
         self.log.observer = nil
         self.log = log
-        log.observer = observer
+        log.observer = self
+        leaveStream()
         fetcher?.note(self)
     }
 
@@ -110,6 +111,16 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         fetcher?.remove(self)
         hasEnded = true
         wakeConsumers()
+    }
+
+    /// Goes back to fetching. Only fetched records make the replica join a stream again.
+    func leaveStream() {
+        fetchState.hasFetchedRecords = false
+        guard let stream = stream.take() else { return }
+        stream.remove(slot: streamSlot)
+        // The next fetch reports all records as written.
+        if log.syncedEndOffset < log.writtenEndOffset { try? log.writeTail() }
+        fetcher?.note(self)
     }
 
     // MARK: Consumers
@@ -142,7 +153,13 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
 
     /// What did not reach the disk is fetched again, from where the log ends now.
     public func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError) {
+        leaveStream()
         fetcher?.note(self)
+    }
+
+    func takeHighWatermark(_ offset: Offset) {
+        leaderOffsets?.highWatermark = offset
+        followLeaderOffsets()
     }
 
     /// Moves high watermark and log start to where the leader has them, as far as this log goes.
@@ -158,8 +175,10 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             wakeConsumers()
         }
         let start = min(leaderOffsets.logStart, log.highWatermark)
+        guard start > log.logStartOffset else { return }
         // After a failure the offset stays unconfirmed, and `ReplicaManager.retry` writes it again.
-        if start > log.logStartOffset { try? log.advanceLogStartDurably(to: ownStart(following: start)) }
+        try? log.advanceLogStartDurably(to: ownStart(following: start))
+        stream?.note(self)
     }
 
     // MARK: Answers of the leader
@@ -205,7 +224,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     {
         func append() throws(LogError) {
             _ = try log.appendAsFollower(
-                records, leaderEpoch: leaderEpoch, leaderHighWatermark: highWatermark, durably: isSynced)
+                records, leaderEpoch: leaderEpoch, leaderHighWatermark: highWatermark, durably: isSynced,
+                // Kafka's leaders take a fetch offset for written records, so only pushed ones may wait.
+                mayDeferWrite: stream != nil)
         }
         do { try append() } catch {
             guard case .unexpectedOffset(let found, _) = error, found < log.logEndOffset,

@@ -14,7 +14,9 @@ internal import RecordFormat
 /// confirmed, for it may still be elected.
 struct InSyncReplicas {
     /// Node IDs, as the controller confirmed them.
-    private(set) var committed: [Int32]
+    private(set) var committed: [Int32] { didSet { count = committed.count } }
+    /// The size of `committed`, stored so that an append need not load the list.
+    private(set) var count: Int
     private(set) var partitionEpoch: Int32
     private(set) var pending: Pending?
     /// Nothing is proposed before, as the controller has just refused something.
@@ -28,6 +30,7 @@ struct InSyncReplicas {
 
     init(_ committed: [Int32], partitionEpoch: Int32) {
         self.committed = committed
+        count = committed.count
         self.partitionEpoch = partitionEpoch
     }
 

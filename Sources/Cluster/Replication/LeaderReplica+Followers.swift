@@ -47,7 +47,9 @@ extension LeaderReplica {
     }
 
     /// Whether `acks=all` can be promised.
-    var hasEnoughInSync: Bool { inSync.committed.count >= assignment.neededInSyncReplicas }
+    var hasEnoughInSync: Bool {
+        inSync.count >= assignment.minimumInSyncReplicas || inSync.count >= assignment.neededInSyncReplicas
+    }
 
     // MARK: High watermark
 
@@ -104,10 +106,15 @@ extension LeaderReplica {
 
     // MARK: Followers
 
+    func followerIndex(of nodeID: Int32) -> Int? {
+        followers.indices.first { followers[$0].nodeID == nodeID }
+    }
+
     /// The replicas or the in-sync replicas may be others.
     func updateFollowers() {
         let wanted = assignment.replicas
         if wanted.count != followers.count + 1 || followers.contains(where: { !wanted.contains($0.nodeID) }) {
+            for follower in followers where !wanted.contains(follower.nodeID) { endFeed(to: follower.nodeID) }
             followers = wanted.filter { $0 != nodeID }.map { id in
                 followers.first { $0.nodeID == id } ?? RemoteReplica(nodeID: id)
             }
@@ -142,7 +149,7 @@ extension LeaderReplica {
         _ progress: FollowerProgress, now: Duration
     ) throws(ReplicaError) -> DivergingEpoch? {
         if let endReason { throw endReason }
-        guard let index = followers.firstIndex(where: { $0.nodeID == progress.nodeID }) else {
+        guard let index = followerIndex(of: progress.nodeID) else {
             throw .unknownReplica(partition, nodeID: progress.nodeID)
         }
         try checkBrokerEpoch(progress, followers[index])
@@ -284,6 +291,7 @@ extension LeaderReplica {
         let before = inSync.committed
         guard inSync.applyCommitted(replicas, partitionEpoch: partitionEpoch) else { return false }
         if before != replicas { context.inSyncChanges.note(before, replicas) }
+        for nodeID in before where !replicas.contains(nodeID) { endFeed(to: nodeID) }
         for index in followers.indices { updateCount(index) }
         return true
     }

@@ -9,7 +9,7 @@ public import SystemIO
 /// The high watermark is what consumers may read up to and what `acks=all` waits for: the smallest end offset
 /// of the in-sync replicas, counting what is on stable storage, or what is written where the topic takes the
 /// page cache for durable enough (`dmq.ack.durability`). It follows this broker's log, which moves at the end
-/// of a lane's turn and when a sync has ended, and the fetches of followers.
+/// of a lane's turn and when a sync has ended, and the reports of followers.
 public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     public private(set) var log: PartitionLog
     public internal(set) var assignment: PartitionAssignment
@@ -30,6 +30,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     private var toldEndOffset: Offset
     /// Where the log started when all were told last.
     private var toldStartOffset: Offset
+    /// The end of the last append with `acks=1`.
+    private var earlyAcknowledgedEndOffset = Offset.zero
     /// Whether `ReplicaManager.tick` looks at this partition.
     var watch = Watch.none
     /// DeleteRecords requests that wait for followers.
@@ -38,7 +40,6 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     private(set) var endReason: ReplicaError?
     /// The end is not final.
     private(set) var hasSteppedDown = false
-    private lazy var observer = ObserverRelay(to: self)
     public var meter = ReplicaMeter()
 
     init(
@@ -57,11 +58,12 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         electionOffset = log.logEndOffset
         toldEndOffset = log.writtenEndOffset
         toldStartOffset = log.logStartOffset
-        log.observer = observer
+        log.observer = self
         do {
             try log.assignLeaderEpoch(assignment.leaderEpoch)
             try log.limitPurgedEndOffset()
         } catch {
+            log.observer = nil
             throw .log(assignment.partition, error)
         }
         // What recovery found above the recovery point may not be on the disk yet.
@@ -85,7 +87,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         produceWaiters = state.produceWaiters
         toldEndOffset = log.writtenEndOffset
         toldStartOffset = log.logStartOffset
-        log.observer = observer
+        log.observer = self
     }
 
     public var partition: TopicPartition { assignment.partition }
@@ -107,6 +109,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             new.leader == nodeID && new.leaderEpoch.rawValue <= leaderEpoch.rawValue &+ 1,
             "\(partition): a leadership skips no epoch, but \(new.leaderEpoch) follows \(leaderEpoch)")
         let begins = new.leaderEpoch > leaderEpoch
+        if begins { endFeeds() }
         if takeInSync(new.inSyncReplicas, partitionEpoch: new.partitionEpoch) {
             assignment = new
         } else {
@@ -135,7 +138,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     func move(to log: PartitionLog) {
         self.log.observer = nil
         self.log = log
-        log.observer = observer
+        log.observer = self
         logAdvanced(log)
     }
 
@@ -172,6 +175,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
 
     private func refuseRequests(_ reason: ReplicaError) {
         endReason = reason
+        endFeeds()
         failProducers(above: Offset(-1), reason)
         wakeFetches()
         for done in deletionWaiters.removeWaiters(upTo: Offset(.max)) { done(.failure(reason)) }
@@ -206,7 +210,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         let result: LogAppendResult
         do {
             result = try log.appendAsLeader(
-                batches, leaderEpoch: leaderEpoch, origin: origin, options: options, durably: isSynced)
+                batches, leaderEpoch: leaderEpoch, origin: origin, options: options, durably: isSynced,
+                mayDeferWrite: acks != .leader)
         } catch {
             throw .log(partition, error)
         }
@@ -219,6 +224,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         case .none:
             return Appended(result: result, isAcknowledged: true)
         case .leader:
+            earlyAcknowledgedEndOffset = log.logEndOffset
             if log.writtenEndOffset >= endOffset { return Appended(result: result, isAcknowledged: true) }
             produceWaiters.written.add(waiter, part: part, until: endOffset)
         case .all:
@@ -226,6 +232,17 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             produceWaiters.committed.add(waiter, part: part, until: endOffset)
         }
         return Appended(result: result, isAcknowledged: false)
+    }
+
+    /// Has `waiter` told when the records with `acks=1` are committed, if they wait only for this log's sync.
+    /// - Returns: false if there are no such records.
+    public func awaitAcknowledgedRecords(_ waiter: any ProduceWaiter) -> Bool {
+        guard log.highWatermark < min(earlyAcknowledgedEndOffset, log.writtenEndOffset),
+            inSync.count == 1, hasEnoughInSync, isSynced, log.directory.activity.pace != .hanging
+        else { return false }
+        log.requestSync()
+        produceWaiters.committed.add(waiter, part: 0, until: log.logEndOffset)
+        return true
     }
 
     public func noteConsumed(byteCount: Int) { meter.bytesOut &+= byteCount }
@@ -265,6 +282,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         toldStartOffset = log.logStartOffset
         wakeConsumers()
         wakeFollowers()
+        forEachFeed { $0.queue($1) }
     }
 
     private func wakeConsumers() {
@@ -309,6 +327,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         if log.writtenEndOffset != toldEndOffset {
             toldEndOffset = log.writtenEndOffset
             if !fetchWaiters.written.isEmpty { wakeFollowers() }
+            forEachFeed { $0.noteRecords(of: self, in: $1) }
         }
         if log.logStartOffset != toldStartOffset { wakeFetches() }
     }
@@ -326,7 +345,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             entry.waiter.appendFinished(part: entry.part, error: nil)
         }
         if !hasEnoughInSync { refuseAppends(upTo: endOffset) }
-        if !fetchWaiters.committed.isEmpty && log.highWatermark != before { wakeConsumers() }
+        if log.highWatermark == before { return }
+        if !fetchWaiters.committed.isEmpty { wakeConsumers() }
+        forEachFeed { $0.noteHighWatermark(log.highWatermark, in: $1) }
     }
 
     /// Appends that all in-sync replicas have, but too few of them.

@@ -20,6 +20,8 @@ struct RemoteReplica {
     private(set) var copyPurgeCount: Int?
     /// Whether the high watermark waits for it.
     var counts = false
+    /// The stream on which it gets this partition; nil while it fetches.
+    var feed: (ReplicaFeed, slot: Int)?
 
     static let unknownOffset = Offset(-1)
 
@@ -40,14 +42,24 @@ struct RemoteReplica {
         _ progress: FollowerProgress, leaderEndOffset: Offset, purgeCount: Int, isSynced: Bool, now: Duration
     ) {
         if isOvertaken(progress) { return }
+        endFeed()
         if progress.brokerEpoch != brokerEpoch { copyPurgeCount = nil }
         // The oldest count stays: the follower may still append the response to an earlier request.
         if progress.isLogEmpty && copyPurgeCount == nil { copyPurgeCount = purgeCount }
         requestNumber = progress.requestNumber
         brokerEpoch = progress.brokerEpoch
-        logEndOffset = progress.fetchOffset
-        syncedEndOffset = min(progress.syncedEndOffset ?? progress.fetchOffset, progress.fetchOffset)
-        logStartOffset = progress.logStartOffset
+        let offsets = StreamOffsets(
+            logEnd: progress.fetchOffset, syncedEnd: progress.syncedEndOffset ?? progress.fetchOffset,
+            logStart: progress.logStartOffset)
+        recordOffsets(offsets, leaderEndOffset: leaderEndOffset, isSynced: isSynced, now: now)
+    }
+
+    mutating func recordOffsets(
+        _ offsets: StreamOffsets, leaderEndOffset: Offset, isSynced: Bool, now: Duration
+    ) {
+        logEndOffset = offsets.logEnd
+        syncedEndOffset = min(offsets.syncedEnd, offsets.logEnd)
+        logStartOffset = offsets.logStart
         if hasAll(upTo: leaderEndOffset, isSynced: isSynced) {
             caughtUpTime = now
             mark = nil
@@ -60,7 +72,7 @@ struct RemoteReplica {
         }
     }
 
-    private func isOvertaken(_ progress: FollowerProgress) -> Bool {
+    func isOvertaken(_ progress: FollowerProgress) -> Bool {
         guard progress.brokerEpoch == brokerEpoch, let latest = requestNumber,
             let number = progress.requestNumber
         else { return false }
@@ -100,5 +112,10 @@ struct RemoteReplica {
     }
 
     /// What was known does not hold any more: its broker was started anew.
-    mutating func forget() { self = RemoteReplica(nodeID: nodeID) }
+    mutating func forget() {
+        endFeed()
+        self = RemoteReplica(nodeID: nodeID)
+    }
+
+    mutating func endFeed() { if let (feed, slot) = feed.take() { feed.end(slot) } }
 }

@@ -1,14 +1,16 @@
 internal import Base
 
 /// What replicas want sent.
-public struct ReplicaEffects: Sendable {
+public struct ReplicaEffects {
     /// Changes of in-sync replicas, for the controller. `ReplicaManager.finish` takes the outcome of each.
     public var proposals: [InSyncProposal] = []
     /// For the leaders of partitions that are followed. `ReplicaManager.handleFetchResponse` takes the
     /// answer, `fail` the notice that none will come.
     public var fetches: [ReplicaFetchRequest] = []
+    /// For the connections of replication streams, in this order.
+    public var streams: [(stream: ReplicaStream, step: ReplicaStream.Step)] = []
 
-    public var isEmpty: Bool { proposals.isEmpty && fetches.isEmpty }
+    public var isEmpty: Bool { proposals.isEmpty && fetches.isEmpty && streams.isEmpty }
 }
 
 /// What the replicas of a lane share.

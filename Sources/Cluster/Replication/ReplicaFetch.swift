@@ -60,6 +60,8 @@ public struct ReplicaFetchResponse: Sendable {
     public var isSessionLost: Bool
     /// In any order. Within a session, unchanged partitions may be omitted.
     public var partitions: [FetchedPartition]
+    /// Whether the leader serves replication streams.
+    public var offersStreams = false
 
     public init(sessionID: Int32, isSessionLost: Bool = false, partitions: [FetchedPartition]) {
         self.sessionID = sessionID

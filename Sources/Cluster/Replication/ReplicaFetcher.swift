@@ -9,6 +9,7 @@ internal import RecordFormat
 /// | --- | --- |
 /// | noted: it has something to tell | asked for with the next poll, or at once while a poll waits |
 /// | part of the session | answered when it changes on the leader |
+/// | on a stream, while it is in sync and has had records | noted again when it leaves the stream |
 /// | delayed, while it is throttled | noted again when the throttle allows more |
 /// | delayed, after an error | noted again after `replica.fetch.backoff.ms`, or when the metadata change |
 ///
@@ -18,6 +19,7 @@ final class ReplicaFetcher {
     /// Node ID of the leader.
     let leader: Int32
     let context: ReplicaContext
+    let streams: LeaderStreams
     private var replicas = PartitionTable<FollowerReplica>()
     /// Replicas that may have changed since the last poll, some of which may have left.
     private var noted: [FollowerReplica] = []
@@ -29,12 +31,10 @@ final class ReplicaFetcher {
     /// While the poll that waits does not ask for all partitions: when the others are asked for again.
     private var catchUpTime: Duration?
     private static let catchUpInterval: Duration = .milliseconds(5)
-    /// While the next poll waits for syncs: when it is sent without them.
-    private var syncWaitEnd: Duration?
-    private static let longestSyncWait: Duration = .milliseconds(5)
-    private static let longestJournalWait: Duration = .milliseconds(3)
-    /// A journal whose writes take longer gets further records while they run.
-    private static let quickJournalNanoseconds: UInt64 = 500_000
+    /// Set while the immediate request asks for records. The next poll would get the same ones, so it waits
+    /// for the answer, but only until this time.
+    private var pollWaitEnd: Duration?
+    private static let longestPollWait: Duration = .seconds(1)
 
     /// The leader remembers what a session asks for; its epoch counts the requests.
     private struct Session {
@@ -81,9 +81,10 @@ final class ReplicaFetcher {
     init(leader: Int32, context: ReplicaContext) {
         self.leader = leader
         self.context = context
+        streams = LeaderStreams(to: leader, context)
     }
 
-    deinit { for replica in replicas.values { replica.fetcher = nil } }
+    deinit { for replica in replicas.values { (replica.fetcher, replica.stream) = (nil, nil) } }
 
     var isEmpty: Bool { replicas.isEmpty }
 
@@ -119,6 +120,7 @@ final class ReplicaFetcher {
 
     /// Something about the replica has changed that the leader may have to know.
     func note(_ replica: FollowerReplica) {
+        if let stream = replica.stream { return stream.note(replica) }
         context.hasEffects = true
         if replica.fetchState.isNoted || replica.fetchState.retryTime != nil { return }
         replica.fetchState.isNoted = true
@@ -126,6 +128,7 @@ final class ReplicaFetcher {
     }
 
     private func forget(_ replica: FollowerReplica) {
+        replica.leaveStream()
         if let known = replica.fetchState.session {
             forgotten.append(.init(partition: known.partition, topicID: known.topicID))
         }
@@ -133,13 +136,13 @@ final class ReplicaFetcher {
         replica.fetchState.told = nil
     }
 
-    private func delay(_ replica: FollowerReplica, _ now: Duration) {
+    func delay(_ replica: FollowerReplica, _ now: Duration) {
         let failureCount = replica.fetchState.failureCount
         delay(replica, until: now + context.settings.fetchBackoff(after: failureCount))
         replica.fetchState.failureCount += 1
     }
 
-    private func delay(_ replica: FollowerReplica, until time: Duration, isThrottled: Bool = false) {
+    func delay(_ replica: FollowerReplica, until time: Duration, isThrottled: Bool = false) {
         forget(replica)
         if replica.fetchState.retryTime == nil { delayed.append(replica) }
         replica.fetchState.retryTime = time
@@ -169,7 +172,8 @@ final class ReplicaFetcher {
         if let time = catchUpTime, poll.number != nil, immediate.number == nil {
             next = min(next ?? time, time)
         }
-        if let time = syncWaitEnd { next = min(next ?? time, time) }
+        if let time = pollWaitEnd, poll.number == nil { next = min(next ?? time, time) }
+        if let time = streams.nextTime { next = min(next ?? time, time) }
         for replica in delayed where replica.canFetch {
             if let time = replica.fetchState.retryTime { next = min(next ?? time, time) }
         }
@@ -180,7 +184,9 @@ final class ReplicaFetcher {
         replica.fetchState.retryTime ?? now <= now && replica.canFetch
     }
 
-    func takeRequests(_ now: Duration, into requests: inout [ReplicaFetchRequest]) {
+    func takeRequests(_ now: Duration, into effects: inout ReplicaEffects) {
+        // First, because the partitions of a stream that times out have to be fetched.
+        streams.takeSteps(now, into: &effects)
         if !delayed.isEmpty {
             for replica in delayed where isDue(replica, now) { revive(replica) }
         }
@@ -188,44 +194,37 @@ final class ReplicaFetcher {
             obey(context.throttles.follower, now) { $0.assignment.isThrottledAsFollower }
         }
         if context.hasBalancerCopies { obey(context.throttles.copies, now) { $0.assignment.isBalancerCopy } }
-        if poll.isDue(now), !awaitsSyncs(now), let request = makePoll() { requests.append(request) }
+        if pollWaitEnd ?? now <= now { pollWaitEnd = nil }
+        // An offset is told once the records before it are written; the log reports that.
+        if poll.isDue(now), pollWaitEnd == nil, !noted.contains(where: { isActive($0) && !$0.isWritten }) {
+            if !noted.isEmpty { joinStreams(now, &effects) }
+            if let request = makePoll() { effects.fetches.append(request) }
+        }
         // A leader that does not answer polls is not asked in another way.
         if immediate.isDue(now), poll.number != nil, let request = makeImmediate(now) {
-            requests.append(request)
+            effects.fetches.append(request)
         }
     }
 
-    /// How long the next poll may wait for syncs. It then reports them and asks for all records that have
-    /// come meanwhile, which spares a request. While a log syncs its segment, further records would have to
-    /// wait anyway. A journal takes them at once, so only a quick one is awaited.
-    private var syncWait: Duration? {
-        var wait: Duration?
-        for replica in noted where isActive(replica) && replica.awaitsSync(nodeID: context.nodeID) {
-            if let time = replica.log.awaitedJournalNanoseconds {
-                return time < Self.quickJournalNanoseconds ? Self.longestJournalWait : nil
-            }
-            wait = Self.longestSyncWait
+    /// Moves partitions from the session to streams. No poll is under way, so no record comes twice.
+    private func joinStreams(_ now: Duration, _ effects: inout ReplicaEffects) {
+        for replica in noted where isActive(replica) {
+            guard let stream = streams.stream(for: replica, now) else { continue }
+            forget(replica)
+            stream.add(replica)
         }
-        return wait
-    }
-
-    /// The first poll of a session does not wait: a new leader has to hear of its followers.
-    private func awaitsSyncs(_ now: Duration) -> Bool {
-        guard session.epoch > 0, let wait = syncWait else {
-            syncWaitEnd = nil
-            return false
-        }
-        let end = syncWaitEnd ?? now + wait
-        syncWaitEnd = now < end ? end : nil
-        return now < end
+        streams.takeSteps(now, into: &effects)
     }
 
     private func makePoll() -> ReplicaFetchRequest? {
-        // An offset is told once the records before it are written; the log reports that.
-        if noted.contains(where: { isActive($0) && !$0.isWritten }) { return nil }
-        if replicas.count == delayed.count {
-            // The leader forgets a session that is not used.
-            endSession()
+        defer {
+            for replica in noted where replica.fetcher === self { replica.fetchState.isNoted = false }
+            noted.removeAll(keepingCapacity: true)
+        }
+        if replicas.count == delayed.count + streams.partitionCount {
+            // The leader forgets a session that is not used. One for streamed partitions is kept, or each
+            // return from a stream would leave another behind.
+            if replicas.count == delayed.count { endSession() }
             return nil
         }
         var partitions: [ReplicaFetchPartition] = []
@@ -245,8 +244,6 @@ final class ReplicaFetcher {
             }
             forgotten.removeAll { old in replicas[old.partition]?.fetchState.session?.topicID == old.topicID }
         }
-        for replica in noted where replica.fetcher === self { replica.fetchState.isNoted = false }
-        noted.removeAll(keepingCapacity: true)
         catchUpTime = nil
         let number = context.nextNumber()
         poll.number = number
@@ -278,13 +275,14 @@ final class ReplicaFetcher {
         if partitions.isEmpty { return nil }
         let number = context.nextNumber()
         immediate.number = number
+        if partitions.contains(where: \.wantsRecords) { pollWaitEnd = now + Self.longestPollWait }
         return ReplicaFetchRequest(
             kind: .immediate, leader: leader, number: number, sessionID: 0, sessionEpoch: -1,
             partitions: partitions, forgotten: [])
     }
 
     private func isActive(_ replica: FollowerReplica) -> Bool {
-        replica.fetcher === self && replica.fetchState.retryTime == nil
+        replica.fetcher === self && replica.fetchState.retryTime == nil && replica.stream == nil
     }
 
     private func endSession() {
@@ -311,6 +309,7 @@ final class ReplicaFetcher {
 
     private func finish(_ request: ReplicaFetchRequest) -> Bool {
         context.hasEffects = true
+        if request.number == immediate.number { pollWaitEnd = nil }
         return request.kind == .poll ? poll.finish(request) : immediate.finish(request)
     }
 
@@ -331,6 +330,7 @@ final class ReplicaFetcher {
         }
         if request.kind == .poll { poll.noteAnswer() } else { immediate.noteAnswer() }
         if request.kind == .poll { session.advance(response.sessionID) }
+        streams.isOffered = response.offersStreams
         var next = 0
         for fetched in response.partitions {
             guard let replica = replicas[fetched.partition] else { continue }
@@ -348,107 +348,6 @@ final class ReplicaFetcher {
                 handleFetchedPartition(fetched, request.partitions[next], replica, now)
             }
             next += 1
-        }
-    }
-
-    /// - Parameter asked: what `fetched` answers. The replica may have moved on since, by another answer or
-    ///   an election: then the next request tells the leader.
-    private func handleFetchedPartition(
-        _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
-        _ now: Duration
-    ) {
-        let log = replica.log
-        // Half of the answers bring only a high watermark, which changes nothing that the leader has to know.
-        if !fetched.isWithoutRecords || fetched.logStartOffset > log.logStartOffset { note(replica) }
-        guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.topicID == replica.topicID,
-            asked.fetchOffset == log.logEndOffset,
-            replica.fetchState.retryTime == nil || replica.fetchState.isThrottled
-        else { return }
-        if log.isTiered, replica.awaitsSkip(after: fetched, context, now) { return delay(replica, now) }
-        guard log.worksInBackground, replica.mayTruncate(for: fetched, nodeID: context.nodeID) else {
-            return apply(fetched, asked, replica, now)
-        }
-        // After a failover hundreds of logs may diverge. Each is truncated in a turn of its own.
-        pauseForFileWork(replica, now) { [self] in
-            guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.fetchOffset == log.logEndOffset
-            else { return }
-            apply(fetched, asked, replica, now)
-        }
-    }
-
-    /// Leaves a replica out of the requests until its log has left the journal and its file work has ended.
-    /// Then runs `step`, unless the replica has left or its log has moved, and waits for the file work of
-    /// that too.
-    func pauseForFileWork(
-        _ replica: FollowerReplica, _ now: Duration, then step: @escaping () -> Void = {}
-    ) {
-        delay(replica, until: now)
-        replica.fileWaitCount += 1
-        let log = replica.log
-        let resume = { [self] in
-            if replica.fetcher === self, replica.log === log { step() }
-            log.afterFileWork { [context] in
-                replica.fileWaitCount -= 1
-                context.hasEffects = true
-            }
-        }
-        log.afterLeavingJournal { log.afterFileWork(resume) }
-    }
-
-    private func apply(
-        _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
-        _ now: Duration
-    ) {
-        let log = replica.log
-        // A truncation would block the lane on that disk at once, and appends when the page cache is full.
-        if log.directory.activity.pace == .hanging { return delay(replica, now) }
-        do {
-            switch fetched.result {
-            case .records(let records):
-                // Also of replicas that are in sync, so that all together keep to the rate.
-                if replica.assignment.isThrottledAsFollower {
-                    context.throttles.follower.record(records?.byteCount ?? 0, now: now)
-                }
-                if replica.assignment.isBalancerCopy, let records {
-                    context.throttles.copies.record(records.byteCount, now: now)
-                    context.copiedByteCount &+= records.byteCount
-                }
-                if replica.endsUnconfirmed(at: fetched.logStartOffset, nodeID: context.nodeID) {
-                    try replica.startAnew(at: fetched.logStartOffset)
-                }
-                try replica.append(
-                    records, highWatermark: fetched.highWatermark, logStart: fetched.logStartOffset)
-                replica.fetchState.failureCount = 0
-                replica.fetchState.hasRefused = false
-            case .diverging(let diverging) where diverging == .wholeLog:
-                context.logger.log(
-                    .warn,
-                    "log is copied again: this replica may lack tombstones that compaction has removed",
-                    [LogField("partition", replica.partition), LogField("logEndOffset", log.logEndOffset)])
-                try replica.startAnew(at: max(fetched.logStartOffset, .zero))
-            case .diverging(let diverging):
-                guard asked.lastFetchedEpoch == log.latestLeaderEpoch else { return }
-                try context.truncate(replica, to: diverging, now: now)
-            case .failed(.offsetOutOfRange):
-                let start = fetched.logStartOffset
-                guard start > log.logEndOffset || start >= .zero && log.logStartOffset == log.logEndOffset
-                else { return delay(replica, now) }
-                try replica.startAnew(at: start)
-            case .failed: delay(replica, now)
-            }
-        } catch .awaitsFileWork {
-            pauseForFileWork(replica, now)
-            // Back off, because the work may fail again and again.
-            delay(replica, now)
-        } catch {
-            // Once is enough of what is tried again and again.
-            if !replica.fetchState.hasRefused {
-                context.logger.log(
-                    .error, "records from the leader not appended",
-                    [LogField("partition", replica.partition), LogField("reason", error)])
-            }
-            replica.fetchState.hasRefused = true
-            delay(replica, now)
         }
     }
 }

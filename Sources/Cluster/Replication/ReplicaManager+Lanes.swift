@@ -109,6 +109,7 @@ extension LeaderReplica {
             }
             return result
         }
+        endFeeds()
         let waiters = (relayed(&produceWaiters.written), relayed(&produceWaiters.committed))
         let state = LeadershipState(
             assignment: assignment, nodeID: nodeID, leaderEpochStartOffset: leaderEpochStartOffset,

@@ -13,7 +13,7 @@ public final class ReplicaManager {
     var replicas = PartitionTable<State>()
     /// Where requests found their replicas last, by the lowest bits of the partition's number.
     private var hints = [Int](repeating: 0, count: ReplicaManager.hintCount)
-    private static let hintCount = 1 << 11
+    private static let hintCount = 1 << 13
     /// One for each broker that leads, or has led, partitions that are followed here.
     private var fetchers: [ReplicaFetcher] = []
 
@@ -46,6 +46,8 @@ public final class ReplicaManager {
         context = ReplicaContext(logger: logger.named("replicas"), throttles: throttles)
         self.newID = newID
     }
+
+    deinit { for log in leaders.map(\.log) + followers.map(\.log) { log.observer = nil } }
 
     private var logger: Logger { context.logger }
 
@@ -87,6 +89,9 @@ public final class ReplicaManager {
     }
 
     public var count: Int { replicas.count }
+
+    /// The followed partitions whose leaders push their records.
+    public var streamedCount: Int { fetchers.reduce(0) { $0 + $1.streams.partitionCount } }
 
     /// Replicas whose logs could not be opened or whose log directories have failed.
     public var offlineCount: Int {
@@ -360,7 +365,7 @@ public final class ReplicaManager {
         context.hasEffects = false
         var effects = ReplicaEffects()
         swap(&effects.proposals, &context.proposals)
-        for fetcher in fetchers { fetcher.takeRequests(now, into: &effects.fetches) }
+        for fetcher in fetchers { fetcher.takeRequests(now, into: &effects) }
         return effects
     }
 
@@ -391,6 +396,9 @@ public final class ReplicaManager {
     public func fail(_ request: ReplicaFetchRequest, now: Duration) {
         fetchers.first { $0.leader == request.leader }?.fail(request, now)
     }
+
+    /// Ends the streams from a leader that does not answer.
+    public func closeStreams(from leader: Int32) { fetchers.first { $0.leader == leader }?.streams.close() }
 
     /// Whether `tick` has something to do: not while all followers are in sync and have all records.
     public var needsTicks: Bool { !context.watched.isEmpty }

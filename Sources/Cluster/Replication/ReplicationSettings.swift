@@ -11,6 +11,16 @@ public struct ReplicationSettings: Sendable, Equatable {
     public var fetchBackoff: Duration = .seconds(1)
     /// How long a leader waits before it proposes a change of the in-sync replicas again.
     public var proposalBackoff: Duration = .milliseconds(500)
+    /// `dmq.replica.stream.enable`.
+    public var usesStreams = true
+    /// The most bytes that a leader pushes on a stream before the follower has confirmed them.
+    public var streamWindowByteCount = 10 << 20
+    /// A stream on which nothing arrives for this long gets a ping.
+    public var streamPingInterval: Duration = .seconds(10)
+    /// `replica.socket.timeout.ms`: a stream is closed if nothing arrives for this long after a ping.
+    public var streamTimeout: Duration = .seconds(30)
+    /// The index of this lane. A leader with as many lanes has the same partitions on its lane of that index.
+    public var lane = 0
 
     public init() {}
 

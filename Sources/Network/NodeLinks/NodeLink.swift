@@ -56,6 +56,10 @@ public final class NodeLink: RPCChannelDelegate {
     public var lost: (LinkError) -> Void = { _ in }
     /// Called when the connection is ready for requests.
     public var opened: () -> Void = {}
+    /// Receives the frames that begin with `pushID`. Without it, such a frame ends the connection.
+    public var pushed: ((BufferSlice) -> Void)?
+    /// The correlation ID of a frame that answers no request. Those of requests are not negative.
+    public static let pushID: Int32 = -1
 
     /// - Parameters:
     ///   - nodeID: nil if only the address is known.
@@ -325,8 +329,9 @@ public final class NodeLink: RPCChannelDelegate {
     /// Matches a response to its request.
     public func channel(_ channel: RPCChannel, received frame: BufferSlice) {
         guard channel === self.channel else { return }
-        guard let correlationID = try? ResponseHeader.correlationID(of: frame.bytes),
-            let index = inFlight.firstIndex(where: { $0.correlationID == correlationID })
+        let correlationID = try? ResponseHeader.correlationID(of: frame.bytes)
+        if correlationID == Self.pushID, let pushed { return pushed(frame) }
+        guard let index = inFlight.firstIndex(where: { $0.correlationID == correlationID })
         else { return drop("a response to an unknown request came") }
         let exchange = inFlight.remove(at: index)
         if exchange.api != .apiVersions { hasServed = true }

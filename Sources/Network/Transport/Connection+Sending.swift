@@ -89,6 +89,12 @@ extension Connection {
 
     // MARK: The out queue
 
+    /// Sends a frame that answers no request. The caller limits how much it sends.
+    public func push(_ payload: OutboundPayload) {
+        invariant(lane.isCurrent, "a frame is pushed on another thread than its connection's lane")
+        if phase == .open && !isDraining { enqueue(payload) }
+    }
+
     func enqueue(_ payload: OutboundPayload) {
         outQueue.appendFrame(payload, &lane.arena)
         markDirty()

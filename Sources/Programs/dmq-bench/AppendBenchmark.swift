@@ -31,7 +31,7 @@ final class AppendBenchmark: Benchmark {
         let byteCount = traffic.batches.reduce(0) { $0 + $1.count } / traffic.batches.count
         batchCount = UInt64(max(options.totalByteCount / byteCount, 1))
         queue = CountingQueue(try AppendQueues.make(options.backEnd, log: .silent))
-        lane = LogLane(queue: queue, timeSource: clock, appendMethod: options.appendMethod)
+        lane = LogLane(queue: queue, timeSource: clock)
         logDirectory = LogDirectory(
             path: try directory.makeDirectory("ours"), fileSystem: directory.fileSystem)
     }
@@ -48,7 +48,7 @@ final class AppendBenchmark: Benchmark {
             ("batch", ByteCountText.format(Int64(options.batchByteCount))),
             ("record", ByteCountText.format(Int64(options.recordByteCount))), ("codec", options.codecName),
             ("partitions", "\(options.partitionCount)"), ("appenders", "\(options.appenderCount)"),
-            ("back end", queue.name), ("road", options.appendMethod.rawValue),
+            ("back end", queue.name), ("road", "direct"),
             ("preallocate", options.preallocates ? "on" : "off"),
             ("recycle", options.recycles ? "on" : "off"),
             ("run", ByteCountText.format(Int64(options.totalByteCount))), ("crc", CRC32C.routineName),

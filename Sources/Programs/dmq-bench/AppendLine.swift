@@ -38,7 +38,7 @@ final class AppendLine: PartitionLogObserver {
         buffers = batches.map { BufferSlice(IOBuffer(copying: $0)) }
         waiting = Array(repeating: Waiting(), count: appenderCount)
         writtenEnd = log.writtenEndOffset
-        log.observer = self
+        log.observer = WeakLogObserver(self)
     }
 
     /// Forgets what was measured.

@@ -36,8 +36,7 @@ struct EndureCommand {
             return UniqueID(high: high, low: low)
         }
         let lane = LogLane(
-            queue: try AppendQueues.make(options.backEnd, log: .silent), timeSource: SystemClock(),
-            appendMethod: options.appendMethod)
+            queue: try AppendQueues.make(options.backEnd, log: .silent), timeSource: SystemClock())
         let manager = LogManager(store: store, lane: lane)
         let settings = settings
         for recovered in store.recoverLogs(

@@ -21,8 +21,7 @@ final class PreparedLog {
         logDirectory = LogDirectory(
             path: try directory.makeDirectory("prepared"), fileSystem: directory.fileSystem)
         lane = LogLane(
-            queue: try AppendQueues.make(options.backEnd, log: .silent), timeSource: SystemClock(),
-            appendMethod: options.appendMethod)
+            queue: try AppendQueues.make(options.backEnd, log: .silent), timeSource: SystemClock())
         path = "\(logDirectory.path)/\(partition)"
     }
 

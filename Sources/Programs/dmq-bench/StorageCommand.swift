@@ -63,8 +63,8 @@ enum StorageCommand {
                 "back-end", .choice(AppendQueueChoice.allCases.map(\.rawValue)), default: "auto",
                 summary: "kernel interface of the append queue"),
             CommandOption(
-                "road", .choice(AppendMethod.allCases.map(\.rawValue)), default: "direct",
-                summary: "append method: pwritev on the lane (direct), or a linked write and sync (queued)"),
+                "road", .choice(["direct", "queued"]), default: "direct",
+                summary: "no effect; accepted for scripts of earlier releases"),
             CommandOption(
                 "preallocate", onOff, default: "on",
                 summary: "preallocate disk blocks, in dmq and in the baseline"),

@@ -13,7 +13,6 @@ struct StorageOptions: Equatable {
     var appenderCount = 1
     var durability = AckDurability.pageCache
     var backEnd = AppendQueueChoice.auto
-    var appendMethod = AppendMethod.direct
     var preallocates = true
     var recycles = false
     /// Bytes of one run.
@@ -43,7 +42,6 @@ struct StorageOptions: Equatable {
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         appenderCount = command.integerIfGiven("appenders") ?? (durability == .synced ? 64 : 1)
         backEnd = AppendQueueChoice(rawValue: command.text("back-end")) ?? .auto
-        appendMethod = AppendMethod(rawValue: command.text("road")) ?? .direct
         preallocates = command.text("preallocate") == "on"
         recycles = command.text("recycle") == "on"
     }

@@ -3,7 +3,7 @@ import LogStorage
 import RecordFormat
 import SystemIO
 
-/// Finds the records that a journal has and their segments lack, as after a power failure. The next start
+/// Finds the records that a journal has and their segments lack, as after a crash. The next start
 /// copies them back; a broker that does not know journals would lose them.
 struct JournalComparison {
     /// The journal's file.
@@ -11,7 +11,7 @@ struct JournalComparison {
     let fileSystem: any FileSystem
     let output: DumpOutput
 
-    /// Reports each segment that lacks records as damaged.
+    /// Reports each segment that lacks records as damaged, unless its broker is running.
     /// - Parameter readAgain: returns the journal as it is now.
     /// - Returns: the number of these records.
     func run(
@@ -76,6 +76,10 @@ struct JournalComparison {
     private func report(_ batches: [JournaledBatch], in segment: String) throws(DumpFailure) -> Int64 {
         guard let first = batches.first, let last = batches.last else { return 0 }
         let recordCount = batches.reduce(Int64(0)) { $0 + Int64($1.header.recordCount) }
+        // A running broker has these records in memory, and writes them within seconds.
+        if fileSystem.isLocked(LogLayout.path(LogLayout.parent(of: path), LogLayout.lockFile)) {
+            return recordCount
+        }
         let byteCount = batches.reduce(Int64(0)) { $0 + Int64($1.header.byteCount) }
         let marker = LogLayout.path(LogLayout.parent(of: path), LogLayout.cleanShutdownMarker)
         let advice =

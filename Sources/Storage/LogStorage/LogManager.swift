@@ -153,6 +153,11 @@ public final class LogManager: RecoveryPointKeeper {
         guard let log = logs[partition] else { return }
         cancelMove(of: partition)
         unregister(partition)
+        do { if keepsDeletedLogs { try log.writeTail() } } catch {
+            logger.log(
+                .error, "stray may lack its last records",
+                [LogField("partition", partition), LogField("reason", error)])
+        }
         deletions.add(log, id: id, keepsFiles: keepsDeletedLogs)
         logger.log(
             .info, keepsDeletedLogs ? "log kept as a stray" : "log deleted",
@@ -163,10 +168,7 @@ public final class LogManager: RecoveryPointKeeper {
     /// descriptors.
     public func retryDeletions() {
         deletions.retry()
-        for journal in lane.journals {
-            journal.shared.retry()
-            journal.advance()
-        }
+        for journal in lane.journals { journal.retry() }
     }
 
     /// Frees what is only reserved in log directories that are short of space: their journals, and the

@@ -2,24 +2,6 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// Is notified when a log's appends are written, synced or lost. Called on the lane (thread) that owns the
-/// log. One call may cover several appends.
-public protocol PartitionLogObserver: AnyObject {
-    /// `writtenEndOffset` or `syncedEndOffset` grew, or retention moved `logStartOffset`.
-    func logAdvanced(_ log: PartitionLog)
-    /// The accepted appends from `offset` on could not be written and are no longer in the log.
-    func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError)
-
-    /// Whether compaction has to keep expired tombstones and transaction markers for now.
-    var defersPurging: Bool { get }
-}
-
-extension PartitionLogObserver {
-    /// False by default. Only the leader of a replicated partition must keep expired tombstones, for its
-    /// followers.
-    public var defersPurging: Bool { false }
-}
-
 /// Updates the checkpoint files of a log directory when a truncation would make them wrong.
 public protocol RecoveryPointKeeper: AnyObject {
     /// On return no checkpoint on disk names a recovery point of `log` above `offset`.
@@ -54,7 +36,9 @@ public final class PartitionLog {
     public internal(set) var topicID: TopicID?
     public private(set) var configuration: LogConfiguration
     public let directory: LogDirectory
-    public weak var observer: (any PartitionLogObserver)?
+    /// A strong reference, because a weak one would cost each append two cache misses. An observer that holds
+    /// the log clears it when it ends, or uses `WeakLogObserver`.
+    public var observer: (any PartitionLogObserver)?
 
     /// Lowers the log's checkpointed offsets before a truncation.
     public weak var recoveryPointKeeper: (any RecoveryPointKeeper)?
@@ -65,7 +49,7 @@ public final class PartitionLog {
     var segments: SegmentList
     var producers: ProducerStates
     var leaderEpochs: LeaderEpochCache
-    /// Writes and syncs the log's appends, and reports back through `commitOwner`.
+    /// Writes and syncs the log's appends.
     var commit: GroupCommit
     var snapshots: ProducerSnapshots
     /// Files of deleted segments that wait for `file.delete.delay.ms` before they are removed.
@@ -138,25 +122,20 @@ public final class PartitionLog {
         checkpointed = CheckpointedOffsets(
             recoveryPoint: contents.checkpointedRecoveryPoint,
             logStartOffset: contents.checkpointedLogStartOffset)
-        let owner = CommitOwner()
         do {
             commit = try GroupCommit(
                 segment: contents.segments.active,
                 endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, queue: lane.queue,
-                appendMethod: lane.appendMethod, wave: lane.wave(of: directory), owner: owner)
+                disk: lane.disk(of: directory))
         } catch {
             throw LogError(reading: error)
         }
-        commitOwner = owner
-        owner.log = self
+        commit.log = self
         checkOffsets()
         followRemoteTier()
         // Add jitter, so that logs created or opened together do not all roll at the same time.
         segments.active.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
     }
-
-    /// Forwards callbacks from `GroupCommit` to the log, because `init` cannot pass `self` to it.
-    private let commitOwner: CommitOwner
 
     /// Opens a log, with crash recovery if needed (see RecoveryTables.swift), or creates it.
     /// PendingLogCreation.swift explains when a new log becomes durable.
@@ -193,6 +172,8 @@ public final class PartitionLog {
 
     /// Replaces the log's settings; they apply to later operations.
     public func updateConfiguration(_ configuration: LogConfiguration) {
+        // Records in the tail would be acknowledged before the journal has them.
+        if configuration.durability != self.configuration.durability { try? writeTail() }
         self.configuration = configuration
         producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
         followRemoteTier()
@@ -201,7 +182,8 @@ public final class PartitionLog {
     /// Continues on another lane after `LogManager.detach`.
     func enter(_ lane: LogLane) {
         self.lane = lane
-        commit = GroupCommit(after: commit, queue: lane.queue, wave: lane.wave(of: directory))
+        commit = GroupCommit(after: commit, queue: lane.queue, disk: lane.disk(of: directory))
+        commit.log = self
         isLeavingLane = false
     }
 
@@ -264,7 +246,7 @@ public final class PartitionLog {
         try directory.writing {
             let syncs = try pendingCreation.prepareSyncs(of: segments.active, in: place)
             if inBackground, pendingCreation.topicID != nil,
-                commit.wave.heldFileCount < SyncWave.heldFileLimit
+                commit.disk.heldFileCount < LaneDisk.heldFileLimit
             {
                 commit.sync(syncs, for: .creation)
             } else {
@@ -286,7 +268,7 @@ public final class PartitionLog {
 
     // MARK: Writing and syncing appends
 
-    /// Writes or submits the appends since the last flush. Called by the lane.
+    /// Writes the appends since the last flush. Called by the lane.
     /// - Returns: whether a sync was held back; see `GroupCommit.flush`.
     func flush(holdsSync: Bool) -> Bool { commit.flush(holdsSync: holdsSync) }
 
@@ -342,7 +324,11 @@ public final class PartitionLog {
         if cutTarget != nil { throw .noSpace(path: directory.path) }
     }
 
-    fileprivate func commitFailed(_ error: IOError) {
+    /// `writtenEndOffset` or `syncedEndOffset` has grown.
+    func commitAdvanced() { observer?.logAdvanced(self) }
+
+    /// A write or sync has failed. Appends from `writtenEndOffset` on are lost.
+    func commitFailed(_ error: IOError) {
         let reason = directory.writeFailed(error)
         let lostFrom = commit.writtenEndOffset
         logger.log(
@@ -408,28 +394,5 @@ public final class PartitionLog {
         for segment in segments.all { segment.releaseUnused() }
     }
 
-    deinit {
-        commitOwner.log = nil
-        commit.abandon()
-    }
-
-    /// Forwards callbacks from `GroupCommit` to the log. The append queue retains the group commit, so a
-    /// completion may arrive after the log is deallocated; it is then ignored.
-    private final class CommitOwner: GroupCommitOwner {
-        /// The log, which clears this in its `deinit`. Not weak: a weak reference moves the log's reference
-        /// counts to a slower side table, which would slow down every append.
-        unowned(unsafe) var log: PartitionLog?
-
-        func groupCommitAdvanced() {
-            guard let log else { return }
-            log.observer?.logAdvanced(log)
-        }
-
-        func groupCommitFailed(_ error: IOError) { log?.commitFailed(error) }
-
-        func groupCommitNeedsFlush() {
-            guard let log else { return }
-            log.lane.noteDirty(log)
-        }
-    }
+    deinit { commit.abandon() }
 }

@@ -233,11 +233,17 @@ public protocol FileSystem: AnyObject, Sendable {
     /// holds it.
     func lock(_ path: String) throws(IOError) -> any DirectoryLock
 
+    /// Whether a process holds that lock. Changes nothing; false if it cannot be found out.
+    func isLocked(_ path: String) -> Bool
+
     /// Lets only the owner read or change a file, or what is in a directory.
     func makePrivate(_ path: String) throws(IOError)
 }
 
 extension FileSystem {
+    /// False: a file system without other processes.
+    public func isLocked(_ path: String) -> Bool { false }
+
     /// Does nothing: a file system without users.
     public func makePrivate(_ path: String) throws(IOError) {}
 

@@ -43,6 +43,20 @@ final class PosixDirectoryLock: DirectoryLock {
         _ = flock(descriptor.rawValue, LOCK_UN)
     }
 
+    static func isHeld(_ path: String) -> Bool {
+        let number = open(path, O_RDONLY | O_CLOEXEC)
+        if number < 0 { return false }
+        defer { close(number) }
+        return recordLock(of: number) != nil
+    }
+
+    /// The record lock that another open file has.
+    private static func recordLock(of descriptor: Int32) -> flock? {
+        var range = wholeFile
+        let known = try? SystemCall.run(.lock, "lock file") { fcntl(descriptor, getOpenFileLock, &range) }
+        return known != nil && range.l_type != Int16(F_UNLCK) ? range : nil
+    }
+
     private static func refusal(_ lock: () throws(IOError) -> Void) -> IOError? {
         do {
             try lock()
@@ -84,9 +98,7 @@ final class PosixDirectoryLock: DirectoryLock {
     /// The process that holds the lock: the kernel knows it for classic record locks, as Kafka's. Otherwise
     /// it is in the file; `unknown` while the holder has not written it yet.
     private static func holder(_ descriptor: Int32) -> String {
-        var range = wholeFile
-        let known = try? SystemCall.run(.lock, "lock file") { fcntl(descriptor, getOpenFileLock, &range) }
-        if known != nil, range.l_type != Int16(F_UNLCK), range.l_pid > 0 { return "\(range.l_pid)" }
+        if let range = recordLock(of: descriptor), range.l_pid > 0 { return "\(range.l_pid)" }
         return withUnsafeTemporaryAllocation(byteCount: 20, alignment: 1) { room in
             let answer = try? SystemCall.run(.read, "lock file") {
                 pread(descriptor, room.baseAddress, room.count, 0)

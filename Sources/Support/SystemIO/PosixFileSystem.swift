@@ -210,4 +210,6 @@ public final class PosixFileSystem: FileSystem {
     }
 
     public func lock(_ path: String) throws(IOError) -> any DirectoryLock { try PosixDirectoryLock(path) }
+
+    public func isLocked(_ path: String) -> Bool { PosixDirectoryLock.isHeld(path) }
 }

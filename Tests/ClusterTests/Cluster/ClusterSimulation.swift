@@ -64,6 +64,8 @@ final class ClusterSimulation {
     private(set) var eventCount = 0
     /// How often a read has waited for a load from the disk.
     var loadCount = 0
+    /// How often a lane has done the work of a sleeping one.
+    var visitCount = 0
     /// A planted bug: reads assume that what was cached once is cached still.
     var trustsPageCache = false
     private(set) var failure: String?
@@ -94,6 +96,7 @@ final class ClusterSimulation {
         let laneCount = laneCount ?? (hasSeveral ? hasThree ? 3 : 2 : 1)
         for id in 1...(serverCount ?? (random.chance(1, in: 3) ? 4 : 3)) as ClosedRange<Int32> {
             servers.append(SimulatedServer(id, clock, laneCount: laneCount, &random))
+            servers.last?.varyDataPath(seed: seed)
         }
         network = try SimulatedNetwork(self)
         checker = ReplicaChecker(self)
@@ -126,7 +129,7 @@ final class ClusterSimulation {
             "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
             "group.min.session.timeout.ms": "100", "group.initial.rebalance.delay.ms": "20",
             "log.segment.bytes": "16384", "log.index.size.max.bytes": "4096",
-            "log.segment.delete.delay.ms": "0", "dmq.segment.preallocate": "false",
+            "log.segment.delete.delay.ms": "0",
             "log.flush.offset.checkpoint.interval.ms": "400",
             "metadata.log.max.record.bytes.between.snapshots": "20000",
             "log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
@@ -137,6 +140,7 @@ final class ClusterSimulation {
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
         var all = settings.merging(changes) { $1 }.merging(planner.levels.settings) { $1 }
+        all.merge(machine(id).dataPathSettings) { $1 }
         all.merge(ownSettings(id)) { $1 }
         for (name, value) in settingChanges { all[name] = value }
         return all.sorted { $0.key < $1.key }.map { (key: $0.key, value: $0.value) }

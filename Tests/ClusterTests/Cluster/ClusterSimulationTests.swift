@@ -1,4 +1,5 @@
 import CStableHashing
+import LogStorage
 import SimulationSeeds
 import Testing
 
@@ -68,6 +69,18 @@ struct ClusterSimulationTests {
             return
         }
         Issue.record("the read was not found")
+    }
+
+    @Test("lanes visit each other, leaders push records, and logs keep tails")
+    func dataPath() throws {
+        let simulation = try ClusterSimulation(seed: 2, faults: [.kill], laneCount: 3)
+        var (streamedCount, tailByteCount) = (0, 0)
+        simulation.plantInNode = { node in
+            streamedCount += node.lanes.first.core.replicas.streamedCount
+            tailByteCount += node.lanes.first.logLane.tailByteCount
+        }
+        #expect(simulation.run(faultMilliseconds: 1500) == nil)
+        #expect(simulation.visitCount > 0 && streamedCount > 0 && tailByteCount > 0)
     }
 
     @Test("a seed runs in the same way again")

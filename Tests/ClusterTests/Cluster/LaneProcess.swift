@@ -82,12 +82,25 @@ final class LaneProcess {
         } while !isOver && !isPaused && (wasDue || lanes.contains(where: isBusy))
     }
 
-    /// Meanwhile the other lanes are those of other threads, so that nothing is done on them at once.
+    /// Meanwhile the other lanes are those of other threads, so that nothing is done on them at once. Some
+    /// of the idle ones sleep, and can be visited.
     private func turn(_ lane: Lane) {
         if lanes.count == 1 { return lane.turn(waitNanoseconds: 0) }
         let own = lane.owner.load(ordering: .relaxed)
         for other in lanes where other !== lane { other.owner.store(.max, ordering: .relaxed) }
+        let sleepers = lanes.filter { $0 !== lane && !isBusy($0) && simulation.random.chance(1, in: 2) }
+        for sleeper in sleepers {
+            sleeper.sleepDeadline = sleeper.timers.nextDeadline ?? .max
+            sleeper.isAsleep.store(true, ordering: .relaxed)
+        }
         lane.turn(waitNanoseconds: 0)
+        for sleeper in sleepers {
+            let wasWoken = !sleeper.isAsleep.exchange(false, ordering: .relaxed)
+            guard !sleeper.isQuiet else { continue }
+            simulation.visitCount += 1
+            // A visit asks for another round of turns only by waking the lane.
+            sleeper.isQuiet = !wasWoken
+        }
         for other in lanes where other !== lane { other.owner.store(own, ordering: .relaxed) }
     }
 

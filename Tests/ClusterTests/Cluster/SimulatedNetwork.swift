@@ -13,6 +13,8 @@ final class SimulatedNetwork {
     var cuts = CutLinks()
     /// The most nanoseconds that are added to a packet that is not late.
     var longestDelay: UInt64 = 800_000
+    /// Further nanoseconds for every packet, during which it does not hold up the next one.
+    var distance: UInt64 = 0
     private var nextPort: UInt16 = 10_000
     /// Changes the bytes that a process sends on a connection that it has opened. For planted bugs.
     var tamper: ((SimulatedConnection, [UInt8]) -> [UInt8])?
@@ -111,6 +113,13 @@ final class SimulatedNetwork {
 
     /// Puts something on the way to an end.
     func send(_ packet: SimulatedConnection.Packet, _ connection: SimulatedConnection, to side: Int) {
+        if distance == 0 { return enqueue(packet, connection, to: side) }
+        simulation.schedule(after: distance) { [self] in enqueue(packet, connection, to: side) }
+    }
+
+    private func enqueue(
+        _ packet: SimulatedConnection.Packet, _ connection: SimulatedConnection, to side: Int
+    ) {
         connection.underWay[side].append(packet)
         pump(connection, to: side)
     }

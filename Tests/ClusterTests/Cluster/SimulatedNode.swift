@@ -66,7 +66,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             resolver: simulation.resolver,
             runJobs: { jobs in for job in jobs { job() } },
             journals: Journals(
-                options: simulation.journalOptions(), makeRunner: SimulatedJobRunner.maker(queues[0])),
+                options: simulation.journalOptions(), tailByteCount: values[BrokerSettings.tailMemoryBytes],
+                makeRunner: SimulatedJobRunner.maker(queues[0])),
             coldReader: SimulatedMemoryPressure.reader(process),
             resources: simulation.tiering.map { [process] in [$0.storage(of: process, values, logger)] } ?? []
         )

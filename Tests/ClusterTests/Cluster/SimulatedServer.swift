@@ -9,6 +9,7 @@ final class SimulatedServer {
     let address: SocketAddress
     let clock: ServerClock
     let laneCount: Int
+    var dataPathSettings: [String: String] = [:]
     private(set) var disk: SimulatedDisk
     /// How long its disk takes.
     var pace: SimulatedAppendQueue.Pace { didSet { node?.setPace(pace) } }
@@ -65,5 +66,15 @@ final class SimulatedServer {
         disk.setCapacity(nil)
         pace = usualPace
         disturbance = nil
+    }
+
+    /// Most nodes keep the defaults. The others reach the paths that only tight limits or older nodes take.
+    func varyDataPath(seed: UInt64) {
+        var generator = SeededGenerator(seed: seed &* 8 &+ UInt64(id))
+        let variants = [
+            ("dmq.segment.preallocate", "false"), ("dmq.replica.stream.enable", "false"),
+            ("dmq.tail.memory.bytes", "5000"), ("replica.fetch.response.max.bytes", "4000"),
+        ]
+        for (name, value) in variants where generator.chance(1, in: 6) { dataPathSettings[name] = value }
     }
 }

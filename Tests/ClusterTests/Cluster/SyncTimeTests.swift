@@ -51,13 +51,24 @@ struct SyncTimeTests {
         #expect(4 * frameCounts[2] <= 5 * frameCounts[0], "\(frameCounts)")
     }
 
-    private func measure(_ durability: AckDurability, _ partitionCount: Int, _ laneCount: Int) throws
+    @Test("an acknowledgement takes one round trip to the followers, also while earlier records travel")
+    func roundTrips() throws {
+        let outcome = try measure(.synced, 30, 2, distance: 2 * Self.syncNanoseconds)
+        // The producer's round trip and that of the followers take four sync times each.
+        #expect(outcome.syncTimes(atPercentile: 50) <= 4 + 4 + 1.5)
+    }
+
+    private func measure(
+        _ durability: AckDurability, _ partitionCount: Int, _ laneCount: Int, distance: UInt64 = 0
+    ) throws
         -> Outcome
     {
         let simulation = try ClusterSimulation(seed: 1, faults: [], serverCount: 3, laneCount: laneCount)
         simulation.planner.levels = .defaults
         simulation.journalOptions = { JournalOptions() }
         simulation.network.longestDelay = 100_000
+        simulation.network.distance = distance
+        for server in simulation.servers { server.dataPathSettings = [:] }
         simulation.settingChanges = [
             "dmq.ack.durability": durability.rawValue, "log.segment.bytes": nil,
             "log.flush.offset.checkpoint.interval.ms": nil, "dmq.scrub.interval.ms": nil,

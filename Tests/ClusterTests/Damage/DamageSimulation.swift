@@ -1,6 +1,7 @@
 import Base
 import RecordFormat
 import SimulationKit
+import SystemIO
 
 @testable import Broker
 @testable import LogStorage
@@ -236,6 +237,11 @@ final class DamageSimulation {
         simulation.checker.noteRepaired(node)
     }
 
+    private func tailHeaders(of log: PartitionLog?) -> [RecordBatchHeader] {
+        guard let tail = log?.commit.tail.contents?.bytes else { return [] }
+        return StoredFile.batches(in: [UInt8](copying: tail.bytes)).map(\.header)
+    }
+
     /// Reads the disks. A last copy that is removed stays gone, so this need not run after each event. It
     /// waits until all nodes serve, because the others may have records in their journals only.
     private func checkCopies() {
@@ -247,8 +253,10 @@ final class DamageSimulation {
                 else { continue }
                 let index = Int(partition.partition)
                 // Records below the log start only wait for their deletion.
-                let start = server.node?.log(of: partition)?.logStartOffset ?? .zero
-                for header in file.batches(on: server.disk).headers where header.nextOffset > start {
+                let log = server.node?.log(of: partition)
+                let start = log?.logStartOffset ?? .zero
+                for header in file.batches(on: server.disk).headers + tailHeaders(of: log)
+                where header.nextOffset > start {
                     let offsets = Int(header.baseOffset.rawValue)..<Int(header.nextOffset.rawValue)
                     for offset in offsets.clamped(to: missing[index].indices)
                     where missing[index][offset] == simulation.identity(of: header) {

@@ -31,7 +31,10 @@ enum FileDamage: CaseIterable {
         case .headerBit, .bodyBit: bytes[position] ^= 1 << bit
         case .zeroedBlock: for index in sector { bytes[index] = 0 }
         case .cut: bytes.removeSubrange(position...)
-        case .olderVersion: bytes = versions.filter { $0 != bytes }.randomElement(using: &random) ?? []
+        case .olderVersion:
+            let content = { (all: [UInt8]) in file.kind == .log ? StoredFile.usedBytes(of: all) : all }
+            let current = content(bytes)
+            bytes = versions.filter { content($0) != current }.randomElement(using: &random) ?? []
         case .missing, .readError: break
         }
         disk.overwrite(file.path, with: bytes)

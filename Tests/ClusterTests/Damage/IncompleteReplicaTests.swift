@@ -118,7 +118,9 @@ struct IncompleteReplicaTests {
             let (disk, last) = (
                 cluster.simulation.machine(2).disk, try #require(segments(cluster, on: 2).last)
             )
-            disk.overwrite(last.path, with: Array((disk.writtenBytes(last.path) ?? []).dropLast(5)))
+            disk.overwrite(
+                last.path,
+                with: Array(StoredFile.usedBytes(of: disk.writtenBytes(last.path) ?? []).dropLast(5)))
             start([1, 2, 3], cluster)
             try cluster.repair()
             try ScriptedReader(writer).expectWhole()

@@ -148,7 +148,9 @@ struct ScriptedReader {
                 }
             }
             for file in cluster.files(on: server.id) where file.kind == .log {
-                guard let partition = file.partition, !file.batches(on: server.disk).isWhole else { continue }
+                guard let partition = file.partition else { continue }
+                let isActive = server.node?.log(of: partition)?.segments.active.baseOffset == file.baseOffset
+                if file.batches(on: server.disk, isActive: isActive).isWhole { continue }
                 fail(partition, on: server.id, "keeps damage in \(file.path)")
             }
         }

@@ -55,11 +55,20 @@ struct StoredFile {
     }
 
     /// Reads a segment without the storage engine.
+    /// - Parameter isActive: whether the file may end in preallocated zeros.
     /// - Returns: the valid batches, also those behind damage, and whether they fill the file.
-    func batches(on disk: SimulatedDisk) -> (headers: [RecordBatchHeader], isWhole: Bool) {
+    func batches(on disk: SimulatedDisk, isActive: Bool = false) -> (
+        headers: [RecordBatchHeader], isWhole: Bool
+    ) {
         guard let bytes = disk.writtenBytes(path), !disk.isUnreadable(path) else { return ([], false) }
         let headers = Self.batches(in: bytes).map(\.header)
-        return (headers, headers.reduce(0) { $0 + $1.byteCount } == bytes.count)
+        let rest = bytes.dropFirst(headers.reduce(0) { $0 + $1.byteCount })
+        return (headers, rest.allSatisfy { isActive && $0 == 0 })
+    }
+
+    /// The bytes of a segment up to the end of its last valid batch, so without preallocated zeros.
+    static func usedBytes(of bytes: [UInt8]) -> [UInt8] {
+        Array(bytes.prefix(batches(in: bytes).last?.positions.upperBound ?? 0))
     }
 
     /// Finds the batches with valid checksums in any bytes.

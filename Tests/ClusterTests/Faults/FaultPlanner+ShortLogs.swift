@@ -14,7 +14,7 @@ extension FaultPlanner {
                 $0.contains("/\(partition)/") && $0.hasSuffix(".log")
             }
             guard let last = segments.max(), let bytes = victim.disk.writtenBytes(last) else { continue }
-            let count = Int(simulation.random.next() % UInt64(bytes.count + 1))
+            let count = Int(simulation.random.next() % UInt64(StoredFile.usedBytes(of: bytes).count + 1))
             victim.disk.plant(last, Array(bytes.prefix(count)))
         }
         // Mostly after the elections, and sometimes before the machine is back.

@@ -1,11 +1,11 @@
 import Base
-import LogStorage
 import RecordFormat
 import RemoteLog
 import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import LogStorage
 
 /// A batch with a valid checksum in a file, an object or a response.
 struct FoundBatch {
@@ -82,7 +82,7 @@ struct FoundCopy: CustomStringConvertible {
     }
 }
 
-/// Reads the disks and the bucket without the storage engine.
+/// Reads the disks and the bucket without the storage engine. A tail in memory counts as part of its segment.
 struct DiskSurvey {
     private(set) var copies: [TopicPartition: [FoundCopy]] = [:]
 
@@ -114,6 +114,10 @@ struct DiskSurvey {
             var copy = FoundCopy(node: server.id, recoveryPoint: point)
             copy.segments = (segments[partition] ?? []).flatMap {
                 FoundBatch.all(in: disk.writtenBytes($0.path))
+            }
+            if !copy.segments.isEmpty, let tail = server.node?.log(of: partition)?.commit.tail.contents?.bytes
+            {
+                copy.segments += FoundBatch.all(in: [UInt8](copying: tail.bytes))
             }
             copy.journal = journals.flatMap { $0[partition] ?? [] }.filter { $0.offsets.lowerBound >= point }
             copies[partition, default: []].append(copy)

@@ -20,7 +20,6 @@ final class ReplicationSimulation {
     private var events = DeadlineQueue<() -> Void>()
     private(set) var trace: [String] = []
     private(set) var eventCount = 0
-    let usesQueuedAppends: Bool
     let pace: SimulatedAppendQueue.Pace
     /// 0 is the controller.
     private var cuts = CutLinks()
@@ -44,7 +43,6 @@ final class ReplicationSimulation {
         self.seed = seed
         self.bug = bug
         var random = SeededGenerator(seed: seed)
-        usesQueuedAppends = random.chance(1, in: 4)
         pace = random.chance(1, in: 4) ? .init(sync: 50_000...30_000_000) : .init()
         let brokerCount = random.chance(1, in: 3) ? 4 : 3
         let ids = (1...Int32(brokerCount)).map { $0 }

@@ -63,7 +63,6 @@ final class SimulatedBroker: CheckedBroker {
         queue = SimulatedAppendQueue(fileSystem, seed: simulation.random.next(), pace: simulation.pace)
         lane = LogLane(
             queue: queue, timeSource: simulation.clock,
-            appendMethod: simulation.usesQueuedAppends ? .queued : .direct,
             journals: Journals(options: .small(seed: next), makeRunner: SimulatedJobRunner.maker(queue)))
         logs = LogManager(store: store, lane: lane)
         let settings = LogConfiguration.simulated

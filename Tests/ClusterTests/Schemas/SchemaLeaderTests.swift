@@ -58,9 +58,8 @@ struct SchemaLeaderTests {
             let simulation = cluster.simulation
             let logs = try [2, 3].map { try cluster.log(partition, on: $0) }
             submit(first, to: 1, cluster, history)
-            simulation.expect({ "the followers have the schema" }) {
-                logs.allSatisfy { $0.logEndOffset > .zero }
-            }
+            let leaderLog = try cluster.log(partition, on: 1)
+            simulation.expect({ "the schema is committed" }) { leaderLog.highWatermark > .zero }
             for id: Int32 in [2, 3] { simulation.network.cuts.cut(from: 1, to: id) }
             try cluster.wait("the confirmation") { history.confirmed[1] == first }
             try cluster.wait("a new leader") { cluster.image(partition)?.leader ?? 0 > 1 }

@@ -97,7 +97,7 @@ final class QuorumDriver: PartitionLogObserver {
     /// Joins the quorum. If this node is the only voter, it is the leader on return, though it may not have
     /// committed a record of its epoch yet.
     func start(_ loaded: LoadedMetadata) throws(MetadataLogError) {
-        log.log.observer = self
+        log.log.observer = WeakLogObserver(self)
         let stored = log.stateWriter.stored.file
         let view = try log.view(loaded, configured: member.configuredVoters)
         let promise = try log.promise(of: member.replica, view)

@@ -97,6 +97,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case coordinate = 200
     case balance = 201
     case reportLoad = 202
+    case replicaStream = 203
     case commitRemoteLog = 230
     case manageMirror = 240
     case updateMirror = 241
@@ -316,7 +317,7 @@ extension APIKey {
         "Coordinate",  // 200 Coordinate
         "Balance",  // 201 Balance
         "ReportLoad",  // 202 ReportLoad
-        "",  // 203
+        "ReplicaStream",  // 203 ReplicaStream
         "",  // 204
         "",  // 205
         "",  // 206
@@ -577,7 +578,7 @@ extension APIKey {
         0...0,  // 200 Coordinate
         0...0,  // 201 Balance
         0...0,  // 202 ReportLoad
-        0...0,  // 203
+        0...0,  // 203 ReplicaStream
         0...0,  // 204
         0...0,  // 205
         0...0,  // 206
@@ -838,7 +839,7 @@ extension APIKey {
         0,  // 200 Coordinate
         0,  // 201 Balance
         0,  // 202 ReportLoad
-        Int16.max,  // 203
+        0,  // 203 ReplicaStream
         Int16.max,  // 204
         Int16.max,  // 205
         Int16.max,  // 206

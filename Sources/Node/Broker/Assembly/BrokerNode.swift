@@ -93,7 +93,8 @@ public final class BrokerNode: @unchecked Sendable {
             copier: ReplicaCopier(timeSource: timeSource), resolver: NameResolver(),
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
-            }, journals: Journals(), resources: resources.compactMap { $0 })
+            }, journals: Journals(tailByteCount: configuration.settings[BrokerSettings.tailMemoryBytes]),
+            resources: resources.compactMap { $0 })
         self.workers = workers
         self.monitorPause = monitorPause
         resolver = platform.resolver

@@ -29,6 +29,7 @@ final class NodeAssembly: @unchecked Sendable {
         [
             ProduceService.self,
             FetchService.self,
+            FeedService.self,
             GroupService.self,
             TransactionService.self,
             ShareCoordinatorService.self, QueueService.self,

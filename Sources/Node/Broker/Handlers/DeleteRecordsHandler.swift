@@ -12,9 +12,10 @@ enum DeleteRecordsHandler {
         handle(request, context)
     }
 
-    private struct Deletion: Sendable {
+    private struct Deletion: LogEndQuestion {
         let partition: TopicPartition
         let offset: Offset
+        var arrivalEndOffset = Offset(.max)
     }
 
     /// The answer for one partition, and the write that makes the new log start offset durable.
@@ -40,7 +41,11 @@ enum DeleteRecordsHandler {
         }
         let allowed = context.allowed(.delete, .topic, request.topics.lazy.map(\.name))
         context.broker.gather(
-            deletions, partition: { $0.partition }, lost: nil as Deleted?
+            deletions, partition: { $0.partition }, lost: nil as Deleted?,
+            prepare: { core, deletions, then in
+                AcknowledgedRecords.wait(
+                    for: deletions, where: { allowed.contains($0.partition.topic) }, core, then: then)
+            }
         ) { broker, deletion in
             allowed.contains(deletion.partition.topic)
                 ? delete(deletion, broker)
@@ -92,8 +97,9 @@ enum DeleteRecordsHandler {
             }
             // -1 stands for the high watermark.
             guard deletion.offset >= Offset(-1) else { return refuse(.offsetOutOfRange) }
+            let end = min(leader.log.highWatermark, deletion.arrivalEndOffset)
+            let offset = deletion.offset == Offset(-1) ? end : deletion.offset
             if leader.log.isTiered {
-                let offset = deletion.offset == Offset(-1) ? leader.log.highWatermark : deletion.offset
                 guard offset <= leader.log.highWatermark else { return refuse(.offsetOutOfRange) }
                 guard let bucket = broker.hooks.bucket else {
                     return refuse(.kafkaStorageError)
@@ -104,8 +110,7 @@ enum DeleteRecordsHandler {
                     partition: partition,
                     answer: Answer(lowWatermark: max(offset, leader.log.earliestOffset).rawValue))
             }
-            let start = try leader.deleteRecords(
-                before: deletion.offset == Offset(-1) ? nil : deletion.offset)
+            let start = try leader.deleteRecords(before: offset)
             return Deleted(
                 partition: partition, answer: Answer(lowWatermark: start.rawValue),
                 write: broker.core.logs.noteLogStart(of: leader.log))

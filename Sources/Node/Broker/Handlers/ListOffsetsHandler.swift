@@ -31,7 +31,7 @@ enum ListOffsetsHandler {
 
     private static let consumerID: Int32 = -1
 
-    private struct Question: Sendable {
+    private struct Question: LogEndQuestion {
         let partition: TopicPartition
         let epoch: LeaderEpoch
         let timestamp: Int64
@@ -43,6 +43,7 @@ enum ListOffsetsHandler {
         let isTwin: Bool
         /// See `UnreadRecordsField`.
         let committed: [Offset]
+        var arrivalEndOffset = Offset(.max)
     }
 
     private typealias Answer = ListOffsetsResponse.ListOffsetsPartitionResponse
@@ -67,6 +68,13 @@ enum ListOffsetsHandler {
         let allowed = context.allowed(.describe, .topic, request.topics.lazy.map(\.name))
         context.broker.gatherFromLogs(
             questions, partition: { $0.partition },
+            prepare: { core, questions, then in
+                let mayWait = { (question: Question) in
+                    question.replicaID == consumerID && !question.isTwin
+                        && allowed.contains(question.partition.topic)
+                }
+                AcknowledgedRecords.wait(for: questions, where: mayWait, core, then: then)
+            },
             failed: { error -> RemoteSearch.Part in
                 (Answer(errorCode: error.map { ErrorMapping.code($0) } ?? .notLeaderOrFollower), nil)
             }
@@ -200,7 +208,8 @@ enum ListOffsetsHandler {
                 case .highWatermark: log.highWatermark
                 case .lastStableOffset: log.lastStableOffset
                 }
-            return Answer(offset: end, leaderEpoch: epoch)
+            return Answer(
+                offset: max(min(end, question.arrivalEndOffset), log.logStartOffset), leaderEpoch: epoch)
         case Special.earliest: return answer(at: log.earliestOffset, log)
         case Special.earliestLocal: return answer(at: log.logStartOffset, log)
         case Special.latestTiered:

@@ -29,6 +29,9 @@ extension NodeMetrics {
             "dmq_isr_expansions_total", .counter, "partitions led here that got an in-sync replica back",
             lanes.reduce(0) { $0 + $1.inSyncChanges.expansionCount })
         writer.write(
+            "dmq_streamed_replicas", .gauge, "partitions followed here whose leaders push their records",
+            lanes.reduce(0) { $0 + $1.streamedCount })
+        writer.write(
             "dmq_lost_committed_records_total", .counter,
             "committed or possibly committed records that replicas here cut off for a new leader",
             lanes.reduce(0) { $0 + $1.lostRecordCount })

@@ -80,6 +80,9 @@ extension NodeMetrics {
         write("dmq_journal_checkpoints_total", .counter, "times that space in a journal was freed") {
             $0.checkpointCount
         }
+        writer.write(
+            "dmq_tail_memory_bytes", .gauge, "memory for journaled records that their segments lack so far",
+            lanes.first?.tailByteCount ?? 0)
     }
 
     private func writeColdReads(_ writer: inout some MetricWriter) {

@@ -84,6 +84,9 @@ struct LaneSample: Sendable {
     let syncTimes: [(path: String, times: HistogramTable)]
     let journals: [(path: String, statistics: JournalStatistics)]
     let inSyncChanges: InSyncChanges
+    let streamedCount: Int
+    /// Of the whole node.
+    let tailByteCount: Int
     let lostRecordCount: Int
     let groupCount: Int
     let memberCount: Int
@@ -96,6 +99,8 @@ struct LaneSample: Sendable {
         syncTimes = lane.logLane.syncTimes
         journals = lane.logLane.journalStatistics
         inSyncChanges = lane.core.replicas.inSyncChanges
+        streamedCount = lane.core.replicas.streamedCount
+        tailByteCount = lane.logLane.tailByteCount
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
         let groups = lane.service(GroupService.self).shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }

@@ -73,6 +73,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
+        (connection.context as? ConnectionState)?.replicaFeed?.connectionEnded()
         if let number = (connection.context as? ConnectionState)?.shareNumber {
             broker.hooks.queues?.connectionClosed(number)
         }

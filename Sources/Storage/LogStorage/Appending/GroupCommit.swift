@@ -2,29 +2,18 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Is notified when a log's appends have been written or synced, or have failed. `GroupCommit` calls it on
-/// the lane (thread) that owns the log.
-protocol GroupCommitOwner: AnyObject {
-    /// `writtenEndOffset` or `syncedEndOffset` grew.
-    func groupCommitAdvanced()
-    /// A write or sync failed. Appends from `writtenEndOffset` on are lost.
-    func groupCommitFailed(_ error: IOError)
-    /// Appends or a sync request are pending, so the owner must call `flush`.
-    func groupCommitNeedsFlush()
-}
-
 /// Group commit for one log. Collects the appends of one event-loop iteration and writes them with one system
 /// call. All appends that need durability share one fdatasync, or an entry in the `Journal`.
 ///
 /// The log has three end offsets:
 ///
 /// - `queuedEndOffset` is the next offset to assign. Records below it may still be only in memory.
-/// - `writtenEndOffset` is at most that. Records below it are in the page cache and can be read.
+/// - `writtenEndOffset` is at most that. Records below it are in the page cache or the `MemoryTail`.
 /// - `syncedEndOffset` is the lowest. Records below it survive a power failure.
 ///
-/// At most one asynchronous write and one sync of the active segment are in flight. Later appends wait and
-/// share the next one. The files of a roll are synced in the background, and `syncedEndOffset` does not pass
-/// the old segment's end before that has completed.
+/// At most one sync of the active segment is in flight. Later appends wait and share the next one. The files
+/// of a roll are synced in the background, and `syncedEndOffset` does not pass the old segment's end before
+/// that has completed.
 final class GroupCommit: AppendCompletionHandler {
     private(set) var queuedEndOffset: Offset
     private(set) var writtenEndOffset: Offset
@@ -33,12 +22,13 @@ final class GroupCommit: AppendCompletionHandler {
     private(set) var journaled: JournaledLog?
 
     /// The active segment's file. The next write goes to `pendingPosition` in it.
-    private var file: any File
-    private var segmentBaseOffset: Offset
+    private(set) var file: any File
+    private(set) var segment: LogSegment
     private(set) var pendingPosition: Int64
     private var pending: [BufferSlice] = []
-    /// The buffers of the write in flight. Swapped with `pending`, so that neither array is reallocated.
-    private var inFlight: [BufferSlice] = []
+    /// Whether all pending appends may go to the tail instead of the file.
+    var mayDeferWrite = false
+    var tail = MemoryTail()
     private(set) var pendingByteCount = 0
     /// The bytes written since the last sync began that the journal does not have.
     private var uncoveredByteCount = 0
@@ -58,20 +48,19 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// The queue that runs asynchronous writes and syncs; nil after `abandon`. The queue retains this object
     /// while requests are in flight, so `abandon` must break the reference cycle or both would leak.
-    private var queue: (any AppendQueue)?
-    private let appendMethod: AppendMethod
-    private let owner: any GroupCommitOwner
+    private(set) var queue: (any AppendQueue)?
+    /// Cleared by `abandon`, which the log calls before it is freed. Not weak, which would move the log's
+    /// reference counts to a slower side table.
+    unowned(unsafe) var log: PartitionLog?
 
-    /// The write in flight and its end offset. Only used with `AppendMethod.queued`.
-    private var writeInFlight: (token: CompletionToken, endOffset: Offset, byteCount: Int)?
     /// Whether appends wait for the sync in flight.
-    private var isInWave = false {
+    private var isSyncAwaited = false {
         didSet {
-            if isInWave != oldValue { wave.count += isInWave ? 1 : -1 }
+            if isSyncAwaited != oldValue { disk.syncCount += isSyncAwaited ? 1 : -1 }
         }
     }
     /// Counts the syncs in flight for all logs that share this log's thread and log directory.
-    let wave: SyncWave
+    let disk: LaneDisk
     private var nextToken: UInt64 = 0
     private var failure: IOError?
     /// The number of write or sync failures that have lost appends.
@@ -85,42 +74,31 @@ final class GroupCommit: AppendCompletionHandler {
 
     init(
         segment: LogSegment, endOffset: Offset, syncedEndOffset: Offset, queue: any AppendQueue,
-        appendMethod: AppendMethod, wave: SyncWave, owner: any GroupCommitOwner
+        disk: LaneDisk
     ) throws(IOError) {
         file = try segment.file()
-        segmentBaseOffset = segment.baseOffset
+        self.segment = segment
         pendingPosition = segment.byteCount
         queuedEndOffset = endOffset
         writtenEndOffset = endOffset
         progress = SyncProgress(syncedEndOffset: min(syncedEndOffset, endOffset))
         self.queue = queue
-        self.appendMethod = appendMethod
-        self.wave = wave
-        self.owner = owner
+        self.disk = disk
     }
 
     /// Continues on another lane where `previous`, which was at rest and is abandoned, has stopped. A new
     /// object, because after a failure the old lane's queue may still deliver completions to the old one.
-    init(after previous: GroupCommit, queue: any AppendQueue, wave: SyncWave) {
+    init(after previous: GroupCommit, queue: any AppendQueue, disk: LaneDisk) {
         file = previous.file
-        segmentBaseOffset = previous.segmentBaseOffset
+        segment = previous.segment
         pendingPosition = previous.pendingPosition
         queuedEndOffset = previous.queuedEndOffset
         writtenEndOffset = previous.writtenEndOffset
         progress = previous.progress
         uncoveredByteCount = previous.uncoveredByteCount
         failure = previous.failure
-        appendMethod = previous.appendMethod
-        owner = previous.owner
         self.queue = queue
-        self.wave = wave
-    }
-
-    /// Reserves array capacity at the first append instead of in `init`, because most logs are idle.
-    private func reserveRoom() {
-        pending.reserveCapacity(Self.flushSliceCount)
-        if appendMethod == .queued { inFlight.reserveCapacity(Self.flushSliceCount) }
-        progress.reserveRoom()
+        self.disk = disk
     }
 
     var syncedEndOffset: Offset { progress.syncedEndOffset }
@@ -133,32 +111,29 @@ final class GroupCommit: AppendCompletionHandler {
     /// Whether a write or sync has failed. Nothing more is written until `reset` sets the new log end.
     var hasFailed: Bool { failure != nil }
 
-    var isIdle: Bool { pending.isEmpty && writeInFlight == nil && progress.isIdle }
+    var isIdle: Bool { pending.isEmpty && tail.write == nil && progress.isIdle }
 
     /// Whether it is idle, and no flush is due that would start a sync.
     var isAtRest: Bool { isIdle && !isFlushNoted }
 
     /// For how long the oldest sync has been in flight, in nanoseconds; 0 without one.
-    var syncAge: UInt64 { progress.tickets.first.map { wave.now - $0.start } ?? 0 }
+    var syncAge: UInt64 { progress.tickets.first.map { disk.now - $0.start } ?? 0 }
 
     /// Queues the record batches in `slice` after all earlier appends. Their offsets must already be
     /// assigned.
     ///
-    /// The next `flush` writes it (synchronously with `AppendMethod.direct`). If `durably` is set, a sync
-    /// follows asynchronously.
-    func append(_ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false) {
+    /// The next `flush` writes it. If `durably` is set, a sync follows asynchronously.
+    func append(
+        _ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false, mayDefer: Bool = false
+    ) {
         invariant(endOffset > queuedEndOffset, "an append does not advance the log end offset")
-        if pending.capacity == 0 { reserveRoom() }
+        mayDeferWrite = durably && mayDefer && (mayDeferWrite || pending.isEmpty)
         pending.append(slice)
         pendingByteCount += slice.byteCount
         queuedEndOffset = endOffset
         if durably { wantSync(mayDelay: mayDelay) }
         // Write now, but leave the sync to `flush`, so that all appends until then share one sync.
-        if appendMethod == .direct,
-            pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount
-        {
-            writeEarly()
-        }
+        if pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount { writeEarly() }
         noteFlush()
     }
 
@@ -187,30 +162,17 @@ final class GroupCommit: AppendCompletionHandler {
     private func noteFlush() {
         guard !isFlushNoted else { return }
         isFlushNoted = true
-        owner.groupCommitNeedsFlush()
+        if let log { log.lane.noteDirty(log) }
     }
 
-    /// Writes the pending appends (`AppendMethod.direct`) or submits them to the queue
-    /// (`AppendMethod.queued`), and starts a sync if one was requested.
+    /// Writes the pending appends, and starts a sync if one was requested.
     ///
-    /// - Parameter holdsSync: with the direct method, postpones the sync of the active segment.
+    /// - Parameter holdsSync: postpones the sync of the active segment.
     /// - Returns: true if a sync was postponed. The caller must then flush again without being notified.
     @discardableResult
     func flush(holdsSync: Bool = false) -> Bool {
         isFlushNoted = false
         guard failure == nil, creationSyncs == nil, let queue else { return false }
-        switch appendMethod {
-        case .direct: return flushDirectly(queue, holdsSync)
-        case .queued:
-            flushThroughQueue(queue)
-            return false
-        }
-    }
-
-    /// Writes the pending appends on the calling thread, and starts a requested sync unless `holdsSync` is
-    /// set.
-    /// - Returns: whether a sync was postponed to the next flush.
-    private func flushDirectly(_ queue: any AppendQueue, _ holdsSync: Bool) -> Bool {
         do throws(IOError) {
             if let earlyFailure { throw earlyFailure }
             try writePending()
@@ -222,7 +184,7 @@ final class GroupCommit: AppendCompletionHandler {
         if isHeld { isFlushNoted = true } else { syncActiveSegment(queue) }
         if hasUnreportedWrites {
             hasUnreportedWrites = false
-            owner.groupCommitAdvanced()
+            log?.commitAdvanced()
         }
         return isHeld
     }
@@ -234,25 +196,44 @@ final class GroupCommit: AppendCompletionHandler {
 
     private func writePending() throws(IOError) {
         if pending.isEmpty { return }
-        try file.write(pending, at: pendingPosition)
-        if wantsSync && stagePending() { wantsSync = false } else { uncoveredByteCount += pendingByteCount }
+        let extent = SegmentExtent(
+            segmentBaseOffset: segment.baseOffset, position: pendingPosition, byteCount: pendingByteCount,
+            endOffset: queuedEndOffset)
+        // The journal helps only if all earlier records are durable or about to be. Otherwise the segment
+        // needs a sync anyway.
+        let journaled = wantsSync && progress.coveredEndOffset == writtenEndOffset ? journaled : nil
+        if let journaled, mayDeferWrite, reserveTail(for: extent, journaled) {
+            if stagePending(extent, journaled) { deferPending(extent, journaled) } else { try writeToFile() }
+        } else {
+            try writeToFile()
+            if let journaled, stagePending(extent, journaled) { uncoveredByteCount -= pendingByteCount }
+        }
         pendingPosition += Int64(pendingByteCount)
         writtenEndOffset = queuedEndOffset
         forgetPending()
         hasUnreportedWrites = true
     }
 
-    /// Copies the appends that were just written into the journal. That helps only if all earlier records are
-    /// durable or about to be; otherwise the segment needs a sync anyway.
+    private func writeToFile() throws(IOError) {
+        try writeTail()
+        try file.write(pending, at: pendingPosition)
+        uncoveredByteCount += pendingByteCount
+    }
+
+    private func deferPending(_ extent: SegmentExtent, _ journaled: JournaledLog) {
+        let journal = journaled.journal
+        tail.append(pending, extent, firstOffset: writtenEndOffset)
+        journal.tails.hasAppends = true
+        if tail.byteCount >= journal.shared.options.tailByteCount { writeTailInBackground() }
+    }
+
+    /// Copies the pending appends into the journal.
     /// - Returns: whether the journal took them.
-    private func stagePending() -> Bool {
-        guard let journaled, progress.coveredEndOffset == writtenEndOffset else { return false }
-        let extent = SegmentExtent(
-            segmentBaseOffset: segmentBaseOffset, position: pendingPosition, byteCount: pendingByteCount,
-            endOffset: queuedEndOffset)
+    private func stagePending(_ extent: SegmentExtent, _ journaled: JournaledLog) -> Bool {
         let kind: JournalEntry.Kind = progress.isAnchored(at: writtenEndOffset) ? .append : .appendBehindSync
         guard journaled.stage(pending, extent, kind, mayDelay: mayDelaySync) else { return false }
         progress.noteStaged(writtenEndOffset..<queuedEndOffset)
+        wantsSync = false
         return true
     }
 
@@ -266,25 +247,12 @@ final class GroupCommit: AppendCompletionHandler {
         guard wantsSync, !progress.isSyncingActiveSegment else { return }
         wantsSync = false
         guard progress.coveredEndOffset < writtenEndOffset else { return }
+        invariant(tail.isEmpty, "a sync would miss the tail")
         journaled?.noteDirectSync(byteCount: uncoveredByteCount)
         queue.sync(file, addTicket(.appends, endOffset: writtenEndOffset), self)
     }
 
-    private func flushThroughQueue(_ queue: any AppendQueue) {
-        guard writeInFlight == nil else { return }
-        if pending.isEmpty { return syncActiveSegment(queue) }
-        // New appends wait for the sync in flight, so that they accumulate and share the next write and sync.
-        guard !progress.isSyncingActiveSegment else { return }
-        let durably = wantsSync
-        wantsSync = false
-        let token = durably ? addTicket(.appends, endOffset: queuedEndOffset) : newToken()
-        writeInFlight = (token, queuedEndOffset, pendingByteCount)
-        swap(&pending, &inFlight)
-        pendingByteCount = 0
-        queue.write(inFlight, to: file, at: pendingPosition, thenSync: durably, token, self)
-    }
-
-    private func newToken() -> CompletionToken {
+    func newToken() -> CompletionToken {
         nextToken += 1
         return CompletionToken(rawValue: nextToken)
     }
@@ -295,10 +263,10 @@ final class GroupCommit: AppendCompletionHandler {
         let token = newToken()
         progress.add(
             SyncProgress.Ticket(
-                token: token.rawValue, purpose: purpose, endOffset: endOffset, start: wave.now, files: files,
+                token: token.rawValue, purpose: purpose, endOffset: endOffset, start: disk.now, files: files,
                 remainingCount: files?.count ?? 1))
-        if purpose == .appends { isInWave = true }
-        wave.heldFileCount += files?.count ?? 0
+        if purpose == .appends { isSyncAwaited = true }
+        disk.heldFileCount += files?.count ?? 0
         uncoveredByteCount = 0
         return token
     }
@@ -306,31 +274,43 @@ final class GroupCommit: AppendCompletionHandler {
     func appendQueue(completed event: AppendEvent, _ token: CompletionToken, failure error: IOError?) {
         // Ignore the completion of a request that is no longer tracked: it was started before a failure.
         let index = progress.index(of: token.rawValue)
-        guard writeInFlight?.token == token || index != nil else { return }
-        if let error { return fail(error) }
-        switch event {
-        case .written:
-            guard let write = writeInFlight, write.token == token else { return }
-            writeInFlight = nil
-            inFlight.removeAll(keepingCapacity: true)
-            pendingPosition += Int64(write.byteCount)
-            invariant(write.endOffset <= queuedEndOffset, "a write ends after the log")
-            writtenEndOffset = write.endOffset
-        case .synced:
-            // A blocking sync of the same file may have got this sync's error.
-            if let error = wave.directory.failure { return fail(error) }
-            guard let index, let ticket = progress.completeSync(at: index) else { return }
-            finishSync(ticket)
+        if event == .written {
+            if tail.write?.token == token { finishTailWrite(error, ticketIndex: index) }
+            return
         }
-        owner.groupCommitAdvanced()
+        guard let index else { return }
+        // A blocking sync of the same file may have got this sync's error.
+        if let error = error ?? disk.directory.failure { return fail(error) }
+        completeSync(at: index)
+    }
+
+    private func finishTailWrite(_ error: IOError?, ticketIndex: Int?) {
+        endTailWrite(hasSucceeded: error == nil)
+        if let error {
+            guard error.meansNoRoom else { return fail(error) }
+            // The records are acknowledged, so they stay in memory and in the journal until there is room.
+            _ = disk.directory.writeFailed(error)
+            journaled?.journal.tails.noteFullDisk()
+            guard let ticketIndex else { return }
+            progress.voidTicket(at: ticketIndex)
+            completeSync(at: ticketIndex)
+        } else if ticketIndex == nil {
+            journaled?.resumeWaits()
+        }
+    }
+
+    private func completeSync(at index: Int) {
+        guard let ticket = progress.completeSync(at: index) else { return }
+        finishSync(ticket)
+        log?.commitAdvanced()
         if !pending.isEmpty || wantsSync { noteFlush() }
     }
 
     private func finishSync(_ ticket: SyncProgress.Ticket) {
-        if ticket.purpose == .appends { isInWave = false }
-        if ticket.purpose == .creation { creationSyncs = nil } else { wave.noteSync(since: ticket.start) }
+        if ticket.purpose == .appends { isSyncAwaited = false }
+        if ticket.purpose == .creation { creationSyncs = nil } else { disk.noteSync(since: ticket.start) }
         if let files = ticket.files {
-            wave.heldFileCount -= files.count
+            disk.heldFileCount -= files.count
             files.onSynced?()
         }
         journaled?.noteSegmentSynced(through: progress.segmentEndOffset)
@@ -341,28 +321,21 @@ final class GroupCommit: AppendCompletionHandler {
     private func fail(_ error: IOError) {
         guard failure?.meansNoRoom ?? true else { return }
         failure = error
-        if !error.meansNoRoom {
-            cancelSyncs()
-        } else if let write = writeInFlight, progress.index(of: write.token.rawValue) != nil {
-            progress.withdrawLastTicket()
-            isInWave = false
-            wantsSync = true
-        }
+        if !error.meansNoRoom { cancelSyncs() }
         earlyFailure = nil
-        writeInFlight = nil
-        inFlight.removeAll(keepingCapacity: true)
         forgetPending()
         queuedEndOffset = writtenEndOffset
         failureCount += 1
-        owner.groupCommitFailed(error)
+        log?.commitFailed(error)
     }
 
     private func cancelSyncs() {
         for ticket in progress.tickets where ticket.remainingCount > 0 {
-            wave.heldFileCount -= ticket.files?.count ?? 0
+            disk.heldFileCount -= ticket.files?.count ?? 0
         }
         progress.cancel()
-        isInWave = false
+        endTailWrite(hasSucceeded: false)
+        isSyncAwaited = false
         creationSyncs = nil
     }
 
@@ -378,7 +351,7 @@ final class GroupCommit: AppendCompletionHandler {
     func noteJournaled(through offset: Offset) {
         let before = syncedEndOffset
         progress.noteJournaled(through: offset)
-        if syncedEndOffset > before { owner.groupCommitAdvanced() }
+        if syncedEndOffset > before { log?.commitAdvanced() }
     }
 
     /// The journal's staged entries will never be durable.
@@ -387,12 +360,13 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     /// Starts a sync of the active segment that no append waits for.
-    /// - Returns: false if a sync is in flight already, or none is needed.
+    /// - Returns: false if a write or sync is in flight already, or none is needed.
     func syncInBackground() -> Bool {
         guard let queue, failure?.meansNoRoom ?? true, progress.tickets.isEmpty,
-            progress.segmentEndOffset < writtenEndOffset
+            progress.segmentEndOffset < writtenEndOffset, tail.isEmpty || canQueueTail
         else { return false }
-        queue.sync(file, addTicket(.journal, endOffset: writtenEndOffset), self)
+        let token = addTicket(.journal, endOffset: writtenEndOffset)
+        if tail.isEmpty { queue.sync(file, token, self) } else { queueTail(token, thenSync: true) }
         return true
     }
 
@@ -401,26 +375,22 @@ final class GroupCommit: AppendCompletionHandler {
     /// Syncs the files of a roll, or of a new log, in the background. No append may be pending.
     /// A new log writes no append before they are durable.
     func sync(_ files: FileSyncs, for purpose: SyncProgress.Purpose) {
-        invariant(
-            pending.isEmpty && writeInFlight == nil, "\(pendingByteCount) bytes pending at a \(purpose)")
+        invariant(pending.isEmpty && tail.isEmpty, "\(pendingByteCount) bytes pending at a \(purpose)")
         guard let queue else { return }
         files.submit(to: queue, addTicket(purpose, endOffset: writtenEndOffset, files: files), self)
         if purpose == .creation { creationSyncs = files }
     }
 
-    /// Waits until all queued appends are written. Throws if a write or sync has failed.
+    /// The file has all queued appends on return. Throws if a write or sync has failed.
     func drainWrites() throws(IOError) {
         // Not through the queue, because a thread that does not own it may be rolling the log.
         if let syncs = creationSyncs, !pending.isEmpty {
             do { try syncs.perform() } catch { fail(error) }
             creationSyncs = nil
         }
-        while failure == nil, !pending.isEmpty || writeInFlight != nil {
-            flush()
-            if pending.isEmpty && writeInFlight == nil { break }
-            queue?.poll(waitNanoseconds: nil)
-        }
+        while failure == nil, !pending.isEmpty { flush() }
         if let failure { throw failure }
+        try writeTail()
     }
 
     /// Waits until all queued appends are written and no sync is in flight. Throws if a write or sync has
@@ -430,16 +400,19 @@ final class GroupCommit: AppendCompletionHandler {
         if progress.awaitsJournal {
             try journaled?.journal.wait { failure != nil || !progress.awaitsJournal }
         }
-        while failure == nil, !progress.tickets.isEmpty { queue?.poll(waitNanoseconds: nil) }
+        while failure == nil, !progress.tickets.isEmpty || tail.write != nil {
+            queue?.poll(waitNanoseconds: nil)
+        }
         if let failure { throw failure }
+        // An observer may have appended meanwhile.
+        try writeTail()
     }
 
     /// Makes further appends go to a new segment. No append may be pending.
     func switchSegment(to segment: LogSegment) throws(IOError) {
-        invariant(
-            pending.isEmpty && writeInFlight == nil, "switching files with \(pendingByteCount) bytes pending")
+        invariant(pending.isEmpty && tail.isEmpty, "switching files with \(pendingByteCount) bytes pending")
         file = try segment.file()
-        segmentBaseOffset = segment.baseOffset
+        self.segment = segment
         pendingPosition = segment.byteCount
     }
 
@@ -465,8 +438,8 @@ final class GroupCommit: AppendCompletionHandler {
     /// in flight are ignored.
     func abandon() {
         queue = nil
-        writeInFlight = nil
-        inFlight = []
+        log = nil
+        dropTail()
         pending = []
         pendingByteCount = 0
         cancelSyncs()
@@ -476,6 +449,7 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// The caller has synced the active segment itself, after `drain`.
     func noteSynced() {
+        invariant(tail.isEmpty, "a sync has missed the tail")
         progress.noteSynced(through: writtenEndOffset)
         journaled?.noteSegmentSynced(through: progress.segmentEndOffset)
     }

@@ -2,46 +2,31 @@ public import Base
 internal import RecordFormat
 public import SystemIO
 
-/// How appends are written to the segment file and synced.
-public enum AppendMethod: String, Sendable, CaseIterable {
-    /// The thread that owns the log writes with pwritev. If a sync is needed, one asynchronous fdatasync
-    /// follows for all waiting appends.
-    case direct
-    /// The write and the fdatasync after it are both asynchronous. All waiting appends share one such pair.
-    case queued
-}
-
 /// The state shared by all logs of one lane (an event-loop thread that owns partitions): the queue for
 /// asynchronous I/O, the clock, scratch memory and the list of logs to flush.
 ///
 /// This object and its logs are used by one thread at a time. In each event-loop iteration, the thread
 /// appends to its logs, calls `flush` once, and calls `poll` when it is idle. A caller that sets `holdsSyncs`
-/// must call `syncHeld` when it expects no more appends.
+/// must call `syncHeld` when it expects no more appends. One that defers writes must call `writeDueTails`.
 public final class LogLane {
     public let queue: any AppendQueue
     public let timeSource: any TimeSource
-    public let appendMethod: AppendMethod
     let scanContext: ScanContext
     private var jitter: SeededGenerator
     private var dirtyLogs: [PartitionLog] = []
     private var isFlushing = false
-    /// While true, `AppendMethod.direct` writes appends but postpones syncs of active segments, so that
+    /// While true, `flush` writes appends but postpones syncs of active segments, so that
     /// further appends can share them. The caller must call `syncHeld` soon.
     public var holdsSyncs = false
-    /// Whether `syncHeld` would start a sync now. True if a log has a postponed sync and this lane (thread)
-    /// has no sync in flight in that log's directory.
+    /// Whether a sync or a write of a journal is postponed.
     public private(set) var owesSyncs = false
-    /// Whether any log has a postponed sync.
-    public private(set) var holdsBack = false
-    private var waves: [SyncWave] = []
+    private var disks: [LaneDisk] = []
     private let sharedJournals: Journals?
     /// Is called on any thread when a journal has news, and must bring about a call of `poll`. Set it before
     /// the first log is added.
     public var wake: @Sendable () -> Void = {}
     /// One for each log directory with logs that may use it.
     private(set) var journals: [LaneJournal] = []
-    /// Whether postponed writes of journals may start during the current flush.
-    private var releasesJournals = false
     /// True while the logs are used by a thread that does not own `queue`. That thread may add I/O requests
     /// to the queue, but may not submit them or wait for them. It may only append and read, and may only take
     /// over while no request is pending.
@@ -52,13 +37,11 @@ public final class LogLane {
     ///   - journals: without them, logs always sync their segments.
     ///   - seed: seeds the random jitter that spreads segment rolls over time.
     public init(
-        queue: any AppendQueue, timeSource: any TimeSource, appendMethod: AppendMethod = .direct,
-        journals: Journals? = nil, seed: UInt64 = 0
+        queue: any AppendQueue, timeSource: any TimeSource, journals: Journals? = nil, seed: UInt64 = 0
     ) {
         sharedJournals = journals
         self.queue = queue
         self.timeSource = timeSource
-        self.appendMethod = appendMethod
         scanContext = ScanContext(timeSource: timeSource)
         jitter = SeededGenerator(seed: seed)
         dirtyLogs.reserveCapacity(64)
@@ -85,8 +68,7 @@ public final class LogLane {
         if !isFlushing { dirtyLogs.removeAll { $0 === log } }
     }
 
-    /// Writes or submits the queued appends of all logs. With `AppendMethod.direct` they are written on
-    /// return.
+    /// Writes the queued appends of all logs.
     public func flush() {
         // The list may grow during the loop, because an observer may append while its log is flushed.
         isFlushing = true
@@ -94,7 +76,7 @@ public final class LogLane {
         var heldCount = 0
         while index < dirtyLogs.count {
             let log = dirtyLogs[index]
-            if log.flush(holdsSync: holdsSyncs && !log.commit.wave.isReleased) {
+            if log.flush(holdsSync: holdsSyncs) {
                 dirtyLogs[heldCount] = log
                 heldCount += 1
             }
@@ -105,31 +87,23 @@ public final class LogLane {
         } else {
             dirtyLogs.removeLast(dirtyLogs.count - heldCount)
         }
-        noteHeld()
+        owesSyncs = heldCount > 0
         flushJournals()
         isFlushing = false
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
         index = 0
-        while index < waves.count {
-            waves[index].isAppending = false
+        while index < disks.count {
+            disks[index].isAppending = false
             index += 1
         }
-    }
-
-    /// Updates the flags that say whether syncs are postponed. Called at the end of a flush, when only the
-    /// logs with a postponed sync remain in `dirtyLogs`.
-    private func noteHeld() {
-        holdsBack = !dirtyLogs.isEmpty
-        owesSyncs = dirtyLogs.contains { $0.commit.wave.count == 0 }
     }
 
     private func flushJournals() {
         var index = 0
         while index < journals.count {
             if journals[index].isReady {
-                // Entries already collect while a frame is in flight, so only a stream is worth waiting for.
-                if holdsSyncs && !releasesJournals && journals[index].mayDelay {
-                    holdsBack = true
+                // Entries already collect while a frame is in flight, so only bulk producers wait.
+                if holdsSyncs && journals[index].mayDelay {
                     owesSyncs = true
                 } else {
                     journals[index].write()
@@ -145,29 +119,42 @@ public final class LogLane {
     }
 
     /// Starts the syncs that `holdsSyncs` has postponed.
-    /// - Parameter waits: if true, skips log directories in which this lane has syncs in flight, so that
-    ///   their postponed syncs can start together afterwards.
-    public func syncHeld(afterOthers waits: Bool) {
-        for wave in waves { wave.isReleased = !waits || wave.count == 0 }
-        releasesJournals = true
+    public func syncHeld() {
+        let wasHolding = exchange(&holdsSyncs, with: false)
         flush()
-        releasesJournals = false
-        for wave in waves { wave.isReleased = false }
+        holdsSyncs = wasHolding
     }
 
-    /// The tracker of this lane's syncs in `directory`, created on first use.
-    func wave(of directory: LogDirectory) -> SyncWave {
-        if let known = waves.first(where: { $0.directory === directory }) { return known }
-        let made = SyncWave(directory: directory, timeSource: timeSource)
-        waves.append(made)
+    /// Starts the writes of the tails that are due at the monotonic time `now`.
+    /// - Returns: when to call it again; nil if only an append or a completion can make one due.
+    public func writeDueTails(now: UInt64) -> UInt64? {
+        var (index, next) = (0, UInt64.max)
+        let pendingCount = queue.pendingCount
+        while index < journals.count {
+            next = min(next, journals[index].writeDueTails(now: now) ?? .max)
+            index += 1
+        }
+        if !isQueueAway && queue.pendingCount > pendingCount { queue.submit() }
+        return next == .max ? nil : next
+    }
+
+    /// The memory that the tails of all lanes take.
+    public var tailByteCount: Int { sharedJournals?.tailMemory.usedByteCount ?? 0 }
+
+    /// The counts of this lane's work in `directory`, created on first use.
+    func disk(of directory: LogDirectory) -> LaneDisk {
+        if let known = disks.first(where: { $0.directory === directory }) { return known }
+        let made = LaneDisk(directory: directory, timeSource: timeSource)
+        disks.append(made)
         return made
     }
 
     /// This lane's side of the journal in `directory`.
     func journal(of directory: LogDirectory) -> LaneJournal? {
         if let known = journals.first(where: { $0.directory === directory }) { return known }
-        guard let shared = sharedJournals?.journal(of: directory) else { return nil }
-        let made = LaneJournal(shared, on: self)
+        guard let sharedJournals else { return nil }
+        let made = LaneJournal(
+            sharedJournals.journal(of: directory), on: self, tailMemory: sharedJournals.tailMemory)
         journals.append(made)
         return made
     }
@@ -189,7 +176,7 @@ public final class LogLane {
 
     /// Histograms of how long the syncs of this lane (thread) took, and the writes of those journals.
     public var syncTimes: [(path: String, times: HistogramTable)] {
-        waves.map { ($0.directory.path, $0.times.separated()) }
+        disks.map { ($0.directory.path, $0.times.separated()) }
             + journals.filter(\.isReporter).map { ($0.directory.path, $0.shared.figures.writeTimes) }
     }
 

@@ -44,20 +44,25 @@ extension PartitionLog {
     ///     touched, until `writtenEndOffset` has passed them. Their offsets, leader epoch and, with
     ///     LogAppendTime, time are set.
     ///   - durably: requests a sync, shared with all other waiting appends.
+    ///   - mayDeferWrite: lets the batches stay in the `MemoryTail`. They then survive the end of the process
+    ///     only when they are synced.
     /// - Throws: if the batches are rejected; nothing has been appended then.
     public func appendAsLeader(
         _ batches: BufferSlice, leaderEpoch: LeaderEpoch, origin: AppendOrigin = .client,
-        options: AppendOptions = AppendOptions(), durably: Bool
+        options: AppendOptions = AppendOptions(), durably: Bool, mayDeferWrite: Bool = false
     ) throws(LogError) -> LogAppendResult {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable(isAppend: true)
-        commit.wave.isAppending = true
+        commit.disk.isAppending = true
         let context = lane.scanContext
         let now = context.now
         var batches = batches
         let summary = try AppendSummary(&batches, origin: origin, now: now, configuration, context)
         if summary.batchCount == 1, let header = summary.header {
-            if let duplicate = try checkProducer(header, of: batches, origin, options) { return duplicate }
+            if let duplicate = try checkProducer(header, of: batches, origin, options) {
+                if !mayDeferWrite { try writeTail() }
+                return duplicate
+            }
         }
         let logAppendTime = configuration.timestampType == .logAppendTime ? now : .none
         let timestamp = logAppendTime == .none ? summary.maxTimestamp : logAppendTime
@@ -92,7 +97,9 @@ extension PartitionLog {
             nextOffset = header.nextOffset
             position += header.byteCount
         }
-        commit.append(batches, endOffset: nextOffset, durably: durably, mayDelay: options.mayDelaySync)
+        commit.append(
+            batches, endOffset: nextOffset, durably: durably, mayDelay: options.mayDelaySync,
+            mayDefer: mayDeferWrite)
         noteUnsynced()
         return LogAppendResult(
             firstOffset: firstOffset, lastOffset: nextOffset - 1, logAppendTime: logAppendTime,
@@ -106,21 +113,22 @@ extension PartitionLog {
     /// - Parameters:
     ///   - leaderEpoch: the current leader epoch; batches of a later epoch are rejected.
     ///   - leaderHighWatermark: only used if the batches have offset gaps; see `inheritPurge`.
+    ///   - mayDeferWrite: as for `appendAsLeader`.
     /// - Returns: the log end offset.
     public func appendAsFollower(
         _ batches: BufferSlice, leaderEpoch: LeaderEpoch? = nil, leaderHighWatermark: Offset = .zero,
-        durably: Bool
+        durably: Bool, mayDeferWrite: Bool = false
     ) throws(LogError) -> Offset {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable(isAppend: true)
-        commit.wave.isAppending = true
+        commit.disk.isAppending = true
         let summary = try AppendSummary(
             fromLeader: batches, leaderEpoch: leaderEpoch, logEndOffset: logEndOffset)
         try inheritPurge(gapEnd: summary.gapEnd, leaderHighWatermark: leaderHighWatermark)
         if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount,
             isInReach(summary.lastOffset)
         {
-            return try append(batches, summary, durably: durably)
+            return try append(batches, summary, durably: durably, mayDeferWrite: mayDeferWrite)
         }
         var start = 0
         while start < batches.byteCount {
@@ -152,7 +160,7 @@ extension PartitionLog {
 
     /// Appends batches of the leader that are validated.
     private func append(
-        _ batches: BufferSlice, _ summary: AppendSummary, durably: Bool
+        _ batches: BufferSlice, _ summary: AppendSummary, durably: Bool, mayDeferWrite: Bool = false
     ) throws(LogError) -> Offset {
         try makeRoom(
             for: batches.byteCount, lastOffset: summary.lastOffset, timestamp: summary.maxTimestamp,
@@ -168,7 +176,7 @@ extension PartitionLog {
             nextOffset = header.nextOffset
             position += header.byteCount
         }
-        commit.append(batches, endOffset: nextOffset, durably: durably)
+        commit.append(batches, endOffset: nextOffset, durably: durably, mayDefer: mayDeferWrite)
         noteUnsynced()
         return nextOffset
     }
@@ -309,7 +317,7 @@ extension PartitionLog {
             syncs.add(directory: try place.openDirectory())
             let outcome = Result { try replaceActiveSegment(now: now, syncs) }
             // The syncs follow also after an error, because the old segment may be sealed by then.
-            if commit.wave.heldFileCount >= SyncWave.heldFileLimit {
+            if commit.disk.heldFileCount >= LaneDisk.heldFileLimit {
                 try syncs.perform()
                 syncs = FileSyncs()
             }

@@ -124,6 +124,7 @@ extension PartitionLog {
         let isRepeated = cutTarget != nil
         truncations.beginCut(at: offset)
         do {
+            try commit.writeTail()
             readPositions.removeAll()
             cancelCleaning()
             let cut = try cut(at: offset)
@@ -202,6 +203,7 @@ extension PartitionLog {
     /// No write or sync may be in flight.
     private func startAnew(at offset: Offset) throws {
         finishFileWork()
+        try commit.writeTail()
         truncations.beginRestart(at: offset)
         readPositions.removeAll()
         cancelCleaning()

@@ -67,8 +67,6 @@ struct SyncProgress {
 
     // MARK: Syncs
 
-    mutating func reserveRoom() { tickets.reserveCapacity(8) }
-
     mutating func add(_ ticket: Ticket) {
         if ticket.purpose.isOfActiveSegment {
             invariant(!isSyncingActiveSegment, "two syncs of the active segment overlap")
@@ -112,11 +110,8 @@ struct SyncProgress {
         return ticket
     }
 
-    /// Forgets the newest ticket, whose sync will not happen because the write before it has failed.
-    mutating func withdrawLastTicket() {
-        tickets.removeLast()
-        isSyncingActiveSegment = false
-    }
+    /// Keeps a ticket from making anything durable, because the write before its sync has failed.
+    mutating func voidTicket(at index: Int) { tickets[index].endOffset = segmentEndOffset }
 
     /// Forgets all that is under way. Nothing more becomes durable.
     mutating func cancel() {

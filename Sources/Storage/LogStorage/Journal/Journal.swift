@@ -5,7 +5,7 @@ internal import SystemIO
 /// The journal of one log directory. It makes small appends to any number of logs, of all lanes, durable with
 /// one write, where each log would need a sync of its own. Each lane uses it through a `LaneJournal`.
 ///
-/// A log writes its batches to the segment as always, and stages a copy in the next frame. Threads of the
+/// A log writes its batches to its segment or tail, and stages a copy in the next frame. Threads of the
 /// journal write the frames, so no lane waits for another. When half of the file is in use, a checkpoint
 /// syncs the segments and retires the frames.
 ///
@@ -36,7 +36,6 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         var state = State.absent
         var durableSequence: UInt64 = 0
         var firstLiveSequence: UInt64 = 1
-        var usualWriteNanoseconds: UInt64 = 0
     }
 
     let directory: LogDirectory
@@ -138,8 +137,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     func progress(for member: JournalMember) -> (progress: Progress, logsToSync: [JournaledLog]) {
         lock.withLock {
             let progress = Progress(
-                state: state, durableSequence: frames.durableSequence, firstLiveSequence: firstLiveSequence,
-                usualWriteNanoseconds: frames.pacer.usualTime)
+                state: state, durableSequence: frames.durableSequence, firstLiveSequence: firstLiveSequence)
             return (progress, exchange(&member.logsToSync, with: []))
         }
     }
@@ -165,12 +163,12 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     func stage(
         _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, of log: JournaledLog
     ) -> UInt64? {
-        let template = log.template
+        let entryByteCount = log.headerByteCount + extent.byteCount
         lock.acquire()
         defer { lock.release() }
         guard state == .open else { return nil }
         let isNew = log.lastSequence < firstListedSequence
-        let byteCount = frames.filling.byteCount + template.byteCount + extent.byteCount
+        let byteCount = frames.filling.byteCount + entryByteCount
         guard space.hasRoom(forFrameOf: byteCount, addsLog: isNew) else {
             statistics.overflowCount += 1
             return nil
@@ -180,7 +178,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             space.logCount += 1
         }
         statistics.entryCount += 1
-        frames.filling.add(kind, template, extent, batches)
+        frames.filling.add(kind, of: log, extent, batches)
         return noteEntry(of: log.member)
     }
 
@@ -200,7 +198,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     func revoke(_ log: JournaledLog) -> UInt64? {
         change {
             guard takesFrames, !frames.isBroken, log.lastSequence >= firstLiveSequence else { return nil }
-            frames.filling.add(.revocation, log.template, SegmentExtent(), [])
+            frames.filling.add(.revocation, of: log, SegmentExtent(), [])
             frames.release(frames.nextSequence)
             return noteEntry(of: log.member)
         }

@@ -116,26 +116,22 @@ enum JournalFormat {
         store(CRC32C.checksum(buffer.bytes(checkedStart..<byteCount)), in: buffer, at: 4)
     }
 
-    /// The part of an entry before its batches, with the fields that name the log filled in.
-    static func entryTemplate(_ partition: TopicPartition, _ topicID: TopicID) -> IOBuffer {
-        let name = Array(partition.topic.utf8)
-        let buffer = IOBuffer(copying: [UInt8](repeating: 0, count: entryHeaderByteCount) + name)
-        store(partition.partition, in: buffer, at: 1)
-        store(topicID.rawValue.high, in: buffer, at: 5)
-        store(topicID.rawValue.low, in: buffer, at: 13)
-        store(UInt8(name.count), in: buffer, at: 45)
-        return buffer
-    }
-
-    /// Fills in the other fields of a template that was copied to `start`.
+    /// Stores the part of an entry before its batches, which takes `JournaledLog.headerByteCount` bytes.
     static func storeEntry(
-        _ kind: JournalEntry.Kind, _ extent: SegmentExtent, in buffer: IOBuffer, at start: Int
+        _ kind: JournalEntry.Kind, of log: JournaledLog, _ extent: SegmentExtent, in buffer: IOBuffer,
+        at start: Int
     ) {
+        let topic = log.partition.topic
         store(kind.rawValue, in: buffer, at: start)
+        store(log.partition.partition, in: buffer, at: start + 1)
+        store(log.topicID.rawValue.high, in: buffer, at: start + 5)
+        store(log.topicID.rawValue.low, in: buffer, at: start + 13)
         store(extent.segmentBaseOffset.rawValue, in: buffer, at: start + 21)
         store(UInt32(extent.position), in: buffer, at: start + 29)
         store(extent.endOffset.rawValue, in: buffer, at: start + 33)
         store(UInt32(extent.byteCount), in: buffer, at: start + 41)
+        store(UInt8(topic.utf8.count), in: buffer, at: start + 45)
+        buffer.copy(topic.utf8.span.bytes, to: start + entryHeaderByteCount)
     }
 
     @inline(__always)

@@ -30,14 +30,12 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
     var isEmpty: Bool { byteCount == JournalFormat.frameHeaderByteCount }
     var paddedByteCount: Int { JournalFormat.padded(byteCount) }
 
-    /// - Parameter template: see `JournalFormat.entryTemplate`.
     func add(
-        _ kind: JournalEntry.Kind, _ template: IOBuffer, _ extent: SegmentExtent, _ batches: [BufferSlice]
+        _ kind: JournalEntry.Kind, of log: JournaledLog, _ extent: SegmentExtent, _ batches: [BufferSlice]
     ) {
-        reserve(byteCount + template.byteCount + extent.byteCount)
-        buffer.copy(template.bytes, to: byteCount)
-        JournalFormat.storeEntry(kind, extent, in: buffer, at: byteCount)
-        byteCount += template.byteCount
+        reserve(byteCount + log.headerByteCount + extent.byteCount)
+        JournalFormat.storeEntry(kind, of: log, extent, in: buffer, at: byteCount)
+        byteCount += log.headerByteCount
         entryCount += 1
         var index = 0
         while index < batches.count {

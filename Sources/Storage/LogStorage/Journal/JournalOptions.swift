@@ -1,5 +1,5 @@
 /// The sizes and thresholds of journals. They are no settings: only tests change them, to reach with little
-/// data what a broker reaches under load. Decisions 0036 and 0061 have the reasons.
+/// data what a broker reaches under load. Decisions 0036, 0061 and 0070 have the reasons.
 public struct JournalOptions: Sendable {
     /// A journal is created when this many small syncs have run beside others. A directory whose syncs never
     /// overlap gains nothing from it. With 0, the first small sync creates it.
@@ -23,6 +23,14 @@ public struct JournalOptions: Sendable {
     /// A segment is synced in the background when the journal has this much of it, and a checkpoint syncs
     /// this much at a time. Much more would occupy the disk and delay the frames.
     public var writeBackByteCount = 1 << 20
+    /// Larger appends are written at once: copying them to the tail would cost more than their own write.
+    public var deferredByteCount = 8 << 10
+    /// A tail is written when it has this size.
+    public var tailByteCount = 48 << 10
+    /// A tail is written when it is this old.
+    public var tailAgeNanoseconds: UInt64 = 5_000_000_000
+    /// All tails of a lane are written when none has grown for this long.
+    public var tailPauseNanoseconds: UInt64 = 100_000_000
 
     public init() {}
 }

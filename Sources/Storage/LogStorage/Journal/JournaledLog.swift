@@ -11,11 +11,9 @@ final class JournaledLog {
     unowned let journal: LaneJournal
     let member: JournalMember
     let partition: TopicPartition
-    private let topicID: TopicID
+    let topicID: TopicID
     /// Cleared when the log is closed. Not weak, which would slow down every append.
     unowned(unsafe) var commit: GroupCommit?
-    /// Made with the first entry, because most logs are idle.
-    private(set) lazy var template = JournalFormat.entryTemplate(partition, topicID)
 
     /// The frame with the log's newest entry; 0 if it has no entry, or all are void.
     private(set) var lastSequence: UInt64 = 0
@@ -32,6 +30,8 @@ final class JournaledLog {
     private var isRevoking = false
     /// Set while the log prepares for another lane: it gets no more entries, and syncs its segment instead.
     var isSuspended = false
+    /// Whether `TailSchedule` lists the log.
+    var isTailScheduled = false
     /// The log's bytes in the frame `lastSequence`.
     private var frameByteCount = 0
     /// The bytes of entries since the last sync of the segment began.
@@ -48,13 +48,18 @@ final class JournaledLog {
 
     // MARK: Appends
 
-    /// Copies batches that were just written to the segment into the journal's next frame.
+    /// The size of an entry without its batches.
+    var headerByteCount: Int { JournalFormat.entryHeaderByteCount + partition.topic.utf8.count }
+
+    var takesEntries: Bool { journal.progress.state == .open && !isBulk && !isRevoking && !isSuspended }
+
+    /// Copies batches into the journal's next frame.
     /// - Returns: false if the log has to sync its segment instead.
     func stage(
         _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, mayDelay: Bool
     ) -> Bool {
         let journal = self.journal
-        guard journal.progress.state == .open, !isBulk, !isRevoking, !isSuspended else { return false }
+        guard takesEntries else { return false }
         let byteCount = stagedByteCount(journal) + extent.byteCount
         guard byteCount <= journal.shared.options.bulkByteCount,
             let sequence = journal.stage(batches, extent, kind, of: self, mayDelay: mayDelay)
@@ -112,6 +117,9 @@ final class JournaledLog {
         segmentEndOffset = offset
         if wasAwaited || !journal.watchers.isEmpty { journal.advance() }
     }
+
+    /// A write of the tail has completed, which a sync may have waited for.
+    func resumeWaits() { noteSegmentSynced(through: segmentEndOffset) }
 
     // MARK: Revocation
 

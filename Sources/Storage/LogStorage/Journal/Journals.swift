@@ -3,15 +3,21 @@ public import SystemIO
 
 /// The journals of a process, one for each log directory. All its lanes must use the same instance.
 public final class Journals: Sendable {
+    /// Bounds the memory of all `MemoryTail`s, including those that only a reader still holds.
+    let tailMemory: BufferPool
     private let options: JournalOptions
     private let makeRunner: @Sendable () -> any DiskJobRunner
     private let journals = Locked<[Journal]>([])
 
-    /// - Parameter makeRunner: makes what writes one journal; by default threads of its own.
+    /// - Parameters:
+    ///   - tailByteCount: `dmq.tail.memory.bytes`.
+    ///   - makeRunner: makes what writes one journal; by default threads of its own.
     public init(
-        options: JournalOptions = JournalOptions(), makeRunner: (@Sendable () -> any DiskJobRunner)? = nil
+        options: JournalOptions = JournalOptions(), tailByteCount: Int = 0,
+        makeRunner: (@Sendable () -> any DiskJobRunner)? = nil
     ) {
         self.options = options
+        tailMemory = BufferPool(limitByteCount: tailByteCount, keptByteCount: 0)
         // One thread for each frame in flight, and one for chores.
         self.makeRunner = makeRunner ?? { DiskJobThreads(name: "dmq-journal", limit: FramePacer.depth + 1) }
     }

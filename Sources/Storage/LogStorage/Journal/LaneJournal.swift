@@ -17,6 +17,7 @@ final class LaneJournal {
     /// Whether this lane reports the journal's figures, so that sums over all lanes count them once.
     let isReporter: Bool
     let watchers = JournalWatchers()
+    let tails: TailSchedule
     /// Whether all staged entries allow a delay; see `AppendOptions.mayDelaySync`.
     var mayDelay = true
     private(set) var progress: Journal.Progress
@@ -32,7 +33,8 @@ final class LaneJournal {
     private var syncing: [JournaledLog] = []
     private var isClosed = false
 
-    init(_ shared: Journal, on lane: LogLane) {
+    init(_ shared: Journal, on lane: LogLane, tailMemory: BufferPool) {
+        tails = TailSchedule(memory: tailMemory, lane.disk(of: shared.directory), shared.options)
         self.shared = shared
         self.lane = lane
         member = JournalMember(wake: lane.wake)
@@ -131,6 +133,19 @@ final class LaneJournal {
         watchers.check(hasFailed: false)
     }
 
+    /// See `LogLane.writeDueTails`.
+    func writeDueTails(now: UInt64) -> UInt64? {
+        if tails.retryTime ?? .max <= now { retry() }
+        return tails.writeDue(now: now)
+    }
+
+    /// Tries again what has failed on a full disk.
+    func retry() {
+        shared.retry()
+        tails.retry()
+        advance()
+    }
+
     // MARK: Waiting
 
     /// Calls `then` once `isDone` returns true or the journal has failed. Does not block.
@@ -145,6 +160,7 @@ final class LaneJournal {
         // The caller may be an observer, ahead of other logs in the same frame.
         notifyWaiters()
         if progress.state == .removing { shared.retry() }
+        tails.retry()
         while !isDone() {
             write()
             let mayGoOn = !shared.isStuck && shared.runner.waitBriefly()

@@ -1,5 +1,5 @@
-internal import RecordFormat
-internal import SystemIO
+public import RecordFormat
+public import SystemIO
 
 // What a log has to do so that a replay of the journal never changes it wrongly; `Journal` has the rules.
 extension PartitionLog {
@@ -7,16 +7,20 @@ extension PartitionLog {
     /// which replays journals when it is opened. The metadata log stays out, so that the quorum never waits
     /// for other partitions.
     func joinJournal() {
-        guard let topicID, !topicID.isReserved, lane.appendMethod == .direct, commit.journaled == nil,
+        guard let topicID, !topicID.isReserved, commit.journaled == nil,
             let journal = lane.journal(of: directory)
         else { return }
         commit.join(JournaledLog(journal, partition, topicID))
     }
 
-    /// If records of the log wait for the journal, the nanoseconds that its writes usually take.
-    public var awaitedJournalNanoseconds: UInt64? {
-        commit.awaitsJournal ? commit.journaled?.journal.progress.usualWriteNanoseconds : nil
+    /// The active segment's file has all written records on return.
+    public func writeTail() throws(LogError) {
+        try directory.checkOnline()
+        try directory.writing { try commit.writeTail() }
     }
+
+    /// The batches from `offset` to `writtenEndOffset`, if they are the latest write and are in the tail.
+    public func latestBatches(from offset: Offset) -> BufferSlice? { commit.tail.latestBatches(from: offset) }
 
     /// Blocks until the log's segments are synced and its entries are void. Call it before a truncation.
     func leaveJournal() throws(LogError) {

@@ -172,7 +172,7 @@ extension PartitionLog {
         readPositions.note(
             nextOffset, position: position, inSegment: segment.baseOffset, after: start.baseOffset)
         return LogSlice(
-            file: try segment.fileForReading(), position: start.position,
+            file: try segment.fileForReading(upTo: position), position: start.position,
             byteCount: Int(position - start.position), firstOffset: start.baseOffset, nextOffset: nextOffset,
             isBackfill: isLoaded && position < end)
     }

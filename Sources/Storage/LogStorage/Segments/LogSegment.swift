@@ -18,8 +18,12 @@ final class LogSegment {
     var jitterMilliseconds: Int64
 
     var openedFile: (any File)?
-    var openedOffsetIndex: OffsetIndex?
-    var openedTimeIndex: TimeIndex?
+    /// Set while the last written batches are not in the file yet.
+    var tail: TailFile?
+    var openedOffsetIndex: OffsetIndex? { didSet { mayHaveFullIndex = true } }
+    var openedTimeIndex: TimeIndex? { didSet { mayHaveFullIndex = true } }
+    /// False while the indexes are unchanged since they were seen to have room; it spares appends the look.
+    private var mayHaveFullIndex = true
     var openedTransactionIndex: TransactionIndex?
     /// Whether the offset index is being rebuilt and still has its temporary name.
     private(set) var hasProvisionalIndex = false
@@ -114,8 +118,9 @@ final class LogSegment {
         return file
     }
 
-    /// Returns the segment's file like `file()`, but throws a `LogError`.
-    func fileForReading() throws(LogError) -> any File {
+    /// A file with all written batches before the position `end`.
+    func fileForReading(upTo end: Int64 = .max) throws(LogError) -> any File {
+        if let tail, end > tail.startPosition { return tail }
         do { return try file() } catch { throw LogError(reading: error) }
     }
 
@@ -321,6 +326,7 @@ final class LogSegment {
     /// largest timestamp before it.
     /// - Returns: false if the time index has no space for the entry.
     private func noteLargestTimestamp() -> Bool {
+        mayHaveFullIndex = true
         guard let largest = knownLargestTimestamp else { return true }
         return openedTimeIndex?.append(largest.timestamp, largest.offset) ?? false
     }
@@ -333,7 +339,10 @@ final class LogSegment {
         guard self.byteCount > 0 else { return false }
         if self.byteCount + Int64(byteCount) > Int64(configuration.segmentByteCount) { return true }
         if lastOffset - baseOffset > Int64(Int32.max) { return true }
-        if openedOffsetIndex?.isFull == true || openedTimeIndex?.isFull == true { return true }
+        if mayHaveFullIndex {
+            if openedOffsetIndex?.isFull == true || openedTimeIndex?.isFull == true { return true }
+            mayHaveFullIndex = false
+        }
         return age(at: timestamp, now: now) > configuration.effectiveSegmentMilliseconds - jitterMilliseconds
     }
 
@@ -378,6 +387,7 @@ final class LogSegment {
             throw error
         }
         if let largest = knownLargestTimestamp, openedTimeIndex?.isSealed == false {
+            mayHaveFullIndex = true
             try openedTimeIndex?.appendLast(largest)
         }
         extendDigests()

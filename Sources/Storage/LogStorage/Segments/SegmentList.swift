@@ -5,15 +5,16 @@ internal import SystemIO
 /// The segments of a log in the order of their base offsets; never empty once the log is open. The last is
 /// the active one.
 struct SegmentList {
-    private(set) var all: [LogSegment] = []
+    private(set) var all: [LogSegment] = [] { didSet { last = all.last } }
+    /// Stored so that an append need not load the list.
+    private var last: LogSegment?
 
     var count: Int { all.count }
     var first: LogSegment? { all.first }
 
     var active: LogSegment {
-        // Avoid `all.last`: it allocates in debug builds, and tests check that appends do not allocate.
-        invariant(!all.isEmpty, "a log without a segment")
-        return all[all.count - 1]
+        guard let last else { invariantFailed("a log without a segment") }
+        return last
     }
 
     /// The index of the last segment whose base offset is at most `offset`; nil if `offset` is below the

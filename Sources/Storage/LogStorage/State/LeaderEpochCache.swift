@@ -30,7 +30,9 @@ public struct LeaderEpochCache: Sendable {
     public static let undefinedOffset = Offset(-1)
 
     /// The epochs with their start offsets, oldest first.
-    public private(set) var entries: [EpochEntry] = []
+    public private(set) var entries: [EpochEntry] = [] { didSet { latest = entries.last } }
+    /// The last entry, stored so that an append need not load the list.
+    public private(set) var latest: EpochEntry?
     /// Whether the entries have changed since the checkpoint file was last read or written.
     public private(set) var isDirty = false
     /// The lowest start offset of the epochs assigned since the file was written; nil if there are none.
@@ -38,7 +40,6 @@ public struct LeaderEpochCache: Sendable {
 
     public init() {}
 
-    public var latest: EpochEntry? { entries.isEmpty ? nil : entries[entries.count - 1] }
     public var earliest: EpochEntry? { entries.first }
     /// The epoch before the latest one.
     public var previousEpoch: LeaderEpoch? { entries.count < 2 ? nil : entries[entries.count - 2].epoch }
@@ -169,6 +170,7 @@ public struct LeaderEpochCache: Sendable {
             entries.append(entry)
         }
         self.entries = entries
+        latest = entries.last
     }
 
     /// The content of the file.

@@ -110,7 +110,12 @@ extension BrokerSettings {
             + " still fetched whole")
     public static let replicaFetchResponseBytes = BrokerSetting<Int>(
         "replica.fetch.response.max.bytes", default: 10 << 20, .atLeast(1), .bytes,
-        meaning: "the maximum bytes of all partitions together in a follower's fetch")
+        meaning: "the maximum bytes of all partitions together in a follower's fetch, and the window of a"
+            + " replication stream")
+    public static let replicaStreamEnable = BrokerSetting<Bool>(
+        "dmq.replica.stream.enable", default: true, .any, .none, .clusterWide,
+        meaning: "whether in-sync followers have their leaders push new records; they fetch them if this"
+            + " is false, or if `replica.fetch.min.bytes` is above 1")
     public static let replicaFetchBackoffMilliseconds = BrokerSetting<Int>(
         "replica.fetch.backoff.ms", default: 1000, .atLeast(0), .milliseconds,
         meaning: "milliseconds that a follower waits before it fetches a partition again after an error")
@@ -161,7 +166,8 @@ extension BrokerSettings {
             replicaLagMilliseconds.descriptor, replicaComparisonMilliseconds.descriptor,
             replicaFetchWaitMilliseconds.descriptor,
             replicaFetchMinimumBytes.descriptor, replicaFetchMaximumBytes.descriptor,
-            replicaFetchResponseBytes.descriptor, replicaFetchBackoffMilliseconds.descriptor,
+            replicaFetchResponseBytes.descriptor, replicaStreamEnable.descriptor,
+            replicaFetchBackoffMilliseconds.descriptor,
             replicaSocketMilliseconds.descriptor, replicaFetchers.descriptor,
             replicaSelector.descriptor, highWatermarkCheckpointMilliseconds.descriptor,
             autoLeaderRebalance.descriptor,

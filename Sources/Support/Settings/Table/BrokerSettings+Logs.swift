@@ -85,6 +85,10 @@ extension BrokerSettings {
         "dmq.sync.delay.ms", default: 5, .integers(0...100), .milliseconds,
         meaning: "milliseconds for which a sync may be delayed to cover more of a fast stream of"
             + " large batches, which saves CPU time; 0: no delay")
+    public static let tailMemoryBytes = BrokerSetting<Int>(
+        "dmq.tail.memory.bytes", default: 64 << 20, .atLeast(0), .bytes,
+        meaning: "the most memory of a node for small appends that a journal has made durable, and that"
+            + " wait to be written to their segments together; 0: each is written at once")
     public static let segmentRecycleBytes = BrokerSetting<Int64>(
         "dmq.segment.recycle.bytes", default: 0, .atLeast(0), .bytes,
         meaning: "bytes of deleted segment files that each log directory keeps, zeroes and reuses"
@@ -98,7 +102,7 @@ extension BrokerSettings {
             startOffsetCheckpointMilliseconds.descriptor, recoveryThreads.descriptor,
             directoryFailureMilliseconds.descriptor, cordonedDirectories.descriptor,
             diskReserveBytes.descriptor, diskTimeoutMilliseconds.descriptor, diskFaultFile.descriptor,
-            syncDelayMilliseconds.descriptor, segmentRecycleBytes.descriptor,
+            syncDelayMilliseconds.descriptor, tailMemoryBytes.descriptor, segmentRecycleBytes.descriptor,
             setAsideMilliseconds.descriptor, setAsidePercent.descriptor,
         ])
 

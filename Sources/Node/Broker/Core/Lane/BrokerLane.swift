@@ -144,7 +144,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Writes and syncs have ended.
     private func takeCompletions() {
         logLane.poll(waitNanoseconds: 0)
-        if logLane.owesSyncs { core.lane.lookAgain() }
+        pacer.noteCompletions()
         runWokenFetches()
         messenger.endTurn()
     }
@@ -231,6 +231,7 @@ final class BrokerLane: @unchecked Sendable {
         for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
             core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
             core.peers.abandon(id, [.shareState, .queueFigures, .repairs], "it does not answer")
+            core.replicas.closeStreams(from: id)
         }
         if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions {
             roles.applyLed()
@@ -331,7 +332,7 @@ final class BrokerLane: @unchecked Sendable {
     }
 }
 
-/// A fetch that waits for the end of the turn's appends.
+/// A fetch or a feed that waits for the end of the turn's appends.
 protocol WokenFetch: AnyObject {
     func readAgain()
 }

@@ -3,14 +3,18 @@ internal import Transport
 
 /// Questions that several lanes answer at once. Their answers are collected on the lane that asked.
 extension BrokerLane {
+    typealias Preparation<Part> = @Sendable (LaneCore, [Part], _ then: @escaping ([Part]) -> Void) -> Void
+
     /// Calls `work` for each part on the lane that owns its partition, then `done` here, with the answers in
     /// the order of the parts. If this lane has all partitions, that happens before this function returns.
     ///
     /// - Parameters:
     ///   - partition: the partition of a part; nil leaves the part to this lane.
     ///   - lost: the answer for a part whose lane has ended.
+    ///   - prepare: runs on each lane with its parts before `work` does, and may change them or wait.
     func gather<Part: Sendable, Answer: Sendable>(
         _ parts: [Part], partition: (Part) -> TopicPartition?, lost: Answer,
+        prepare: @escaping Preparation<Part> = { $2($1) },
         work: @escaping @Sendable (BrokerLane, Part) -> Answer, done: @escaping ([Answer]) -> Void
     ) {
         var byLane = [[Int]](repeating: [], count: siblings.all.count)
@@ -22,13 +26,15 @@ extension BrokerLane {
         for (owner, numbers) in zip(siblings.all, byLane) where owner !== self && !numbers.isEmpty {
             let wanted = numbers.map { parts[$0] }
             gather(from: owner, awaiting: numbers.compactMap { partitions[$0] }, gathering, numbers) {
-                owner in
-                wanted.map { work(owner, $0) }
+                owner, answer in
+                prepare(owner.core, wanted) { answer($0.map { work(owner, $0) }) }
             }
         }
         let own = byLane[index]
         afterArrival(of: own.compactMap { partitions[$0] }, for: .read) { [self] in
-            gathering.recordAnswers(own.map { work(self, parts[$0]) }, for: own)
+            prepare(core, own.map { parts[$0] }) { [self] in
+                gathering.recordAnswers($0.map { work(self, $0) }, for: own)
+            }
         }
     }
 
@@ -43,7 +49,7 @@ extension BrokerLane {
         }
         if let limit { core.lane.schedule(afterMilliseconds: limit) { gathering.finish() } }
         for other in siblings.all where other !== self {
-            gather(from: other, awaiting: [], gathering, [other.index]) { [work($0)] }
+            gather(from: other, awaiting: [], gathering, [other.index]) { $1([work($0)]) }
         }
         gathering.recordAnswers([work(self)], for: [index])
     }
@@ -65,15 +71,16 @@ extension BrokerLane {
     private func gather<Answer: Sendable>(
         from owner: BrokerLane, awaiting partitions: [TopicPartition], _ gathering: Gathering<Answer>,
         _ numbers: [Int],
-        _ work: @escaping @Sendable (BrokerLane) -> [Answer]
+        _ work: @escaping @Sendable (BrokerLane, _ answer: @escaping ([Answer]) -> Void) -> Void
     ) {
         gathering.pendingCount += 1
         let lane = core.lane
         let isSent = owner.core.lane.submit(from: lane) {
             owner.afterArrival(of: partitions, for: .read) {
-                let answers = work(owner)
-                // Refused if the asking lane has ended; then no answer is needed.
-                _ = lane.submit(from: owner.core.lane) { gathering.recordAnswers(answers, for: numbers) }
+                work(owner) { answers in
+                    // Refused if the asking lane has ended; then no answer is needed.
+                    _ = lane.submit(from: owner.core.lane) { gathering.recordAnswers(answers, for: numbers) }
+                }
             }
         }
         if !isSent { gathering.pendingCount -= 1 }

@@ -72,11 +72,15 @@ extension BrokerLane {
     /// a request for thousands of partitions has one load queued at a time.
     func gatherFromLogs<Part: Sendable, Answer: Sendable>(
         _ parts: [Part], partition: @escaping (Part) -> TopicPartition,
+        prepare: @escaping Preparation<Part> = { $2($1) },
         failed: @escaping @Sendable (ReplicaError?) -> Answer,
         work: @escaping @Sendable (BrokerLane, Part, DiskAccess) throws(ReplicaError) -> Answer,
         done: @escaping ([Answer]) -> Void
     ) {
-        gather(parts, partition: { partition($0) }, lost: Answer?.some(failed(nil))) {
+        gather(
+            parts, partition: { partition($0) }, lost: Answer?.some(failed(nil)),
+            prepare: prepare
+        ) {
             owner, part -> Answer? in
             do throws(ReplicaError) {
                 return try work(owner, part, owner.core.coldReads.access)

@@ -49,6 +49,8 @@ final class PeerLinks {
         case replicaFetches
         /// Fetches of followers that only report their progress and are answered at once.
         case replicaProgress
+        /// The replication stream from one lane of a leader.
+        case replicaStream(lane: Int)
         /// Reads of other replicas for the repair of a damaged one.
         case repairs
         /// A request that may wait at the other node, see `askWaiting`.
@@ -61,7 +63,7 @@ final class PeerLinks {
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
                 .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .repairs,
-                .waiting:
+                .replicaStream, .waiting:
                 false
             }
         }
@@ -120,6 +122,9 @@ final class PeerLinks {
         link.move(to: address)
         link.send(exchange)
     }
+
+    /// Nil before the first request.
+    func link(to node: Int32, _ use: Use) -> NodeLink? { links[Key(node: node, use: use)] }
 
     private func makeLink(_ key: Key, _ address: NodeAddress) -> NodeLink {
         let link = NodeLink(
@@ -211,7 +216,10 @@ final class PeerLinks {
     }
 
     /// Closes one connection. The next request opens a new one without a backoff.
-    func close(_ node: Int32, _ use: Use) { links.removeValue(forKey: Key(node: node, use: use))?.close() }
+    func close(_ node: Int32, _ use: Use) {
+        links.removeValue(forKey: Key(node: node, use: use))?.close()
+        abandon(node, [use], "the connection was closed")
+    }
 
     /// Closes all connections; unanswered requests fail.
     func close() {

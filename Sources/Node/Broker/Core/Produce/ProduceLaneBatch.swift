@@ -169,8 +169,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             if produce.options.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
                 return parts[index].setAnswer(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
-            if produce.options.isStreamed { owner.pacer.noteStreamedAppend() }
-            try append(records, index, leader, AppendOptions(mayDelaySync: produce.options.isStreamed))
+            if produce.options.isBulk { owner.pacer.noteBulkAppend() }
+            try append(records, index, leader, AppendOptions(mayDelaySync: produce.options.isBulk))
         } catch {
             fail(index, error, records)
         }

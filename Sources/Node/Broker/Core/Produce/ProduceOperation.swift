@@ -55,7 +55,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
             options: ProduceOptions(
                 acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
                 transactionalID: request.transactionalID ?? "",
-                isStreamed: context.byteCount >= StreamDelay.requestByteCount
+                isBulk: context.byteCount >= SyncPolicy.Producer.bulkByteCount
                     && (acks != .all || Self.hasRoomInWindow(context.connection))))
         split(frame, context)
         if produce.pendingBatchCount == 0 { return answer() }
@@ -70,7 +70,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
 
     private static func hasRoomInWindow(_ connection: Connection) -> Bool {
         let state = connection.context as? ConnectionState
-        return state?.producerWindow.hasRoom(inFlight: connection.requestsInFlight) ?? false
+        return state?.producer.hasRoom(inFlight: connection.requestsInFlight) ?? false
     }
 
     /// Gives each record batch to the `ProduceLaneBatch` of its partition's lane.

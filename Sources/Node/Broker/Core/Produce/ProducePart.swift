@@ -10,7 +10,7 @@ struct ProduceOptions: Sendable {
     /// Of a producer with transactions; empty otherwise.
     var transactionalID = ""
     /// Whether the request is large, and its producer goes on without waiting for a sync.
-    var isStreamed = false
+    var isBulk = false
 }
 
 /// A batch of a produce request, on its way to its partition, and what became of it.

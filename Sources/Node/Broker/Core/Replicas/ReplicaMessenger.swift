@@ -8,21 +8,22 @@ internal import Settings
 internal import SystemIO
 internal import Transport
 
-/// Sends the requests of a lane's replicas: Fetch to the leaders that they follow, AlterPartition to the
+/// Sends the requests of a lane's replicas: Fetch and ReplicaStream to their leaders, AlterPartition to the
 /// controller. `ReplicaManager` decides what is sent and when.
 final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on its lane only.
 
     private let core: LaneCore
     private let controller: ControllerAccess
-    /// Called with the node ID of a leader when the connection was lost during a fetch.
-    var leaderLost: (Int32) -> Void = { _ in }
+    /// Called with the node ID of a leader when the connection was lost during a fetch or a stream.
+    var leaderLost: (Int32) -> Void = { _ in } { didSet { streams.leaderLost = leaderLost } }
     /// Called when a leader answers after that.
     var leaderAnswered: (Int32) -> Void = { _ in }
     private var timer: TimerID?
     /// Fires when a fetch is to be sent again.
     private var retry: (timer: TimerID, time: Duration)?
     fileprivate let codec: ReplicaFetchCodec
+    private let streams: StreamLinks
     /// The brokers that fetches were sent to, until the metadata of brokers change.
     private var leaders: [PeerBroker] = []
 
@@ -30,6 +31,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         self.core = core
         self.controller = controller
         codec = ReplicaFetchCodec(core)
+        streams = StreamLinks(core)
     }
 
     private var now: Duration { core.monotonicTime }
@@ -44,11 +46,13 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         let effects = core.replicas.takeEffects(now: now)
         if !effects.proposals.isEmpty { propose(effects.proposals) }
         for fetch in effects.fetches { send(fetch) }
+        for (stream, step) in effects.streams { streams.perform(step, of: stream, to: leader(stream.leader)) }
+        // The partitions of a stream that has just failed must not wait for an unrelated event.
+        if !effects.streams.isEmpty, core.replicas.hasEffects { core.lane.lookAgain() }
         scheduleRetry()
     }
 
-    /// A follower waits for each of its syncs with a time limit. The timer goes when the wait ends: it would
-    /// wake the lane for nothing.
+    /// The timer goes when a wait ends early, because it would wake the lane for nothing.
     private func scheduleRetry() {
         let next = core.replicas.nextEffectTime
         if next == retry?.time { return }
@@ -70,8 +74,24 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         core.replicas.settings.maximumLag = .milliseconds(settings[BrokerSettings.replicaLagMilliseconds])
         core.replicas.settings.fetchBackoff = .milliseconds(
             settings[BrokerSettings.replicaFetchBackoffMilliseconds])
+        updateStreamSettings(settings)
         core.replicas.throttles.leader.setRate(settings[BrokerSettings.leaderThrottledRate])
         core.replicas.throttles.follower.setRate(settings[BrokerSettings.followerThrottledRate])
+    }
+
+    private func updateStreamSettings(_ values: SettingValues) {
+        var settings = core.replicas.settings
+        settings.usesStreams =
+            values[BrokerSettings.replicaStreamEnable] && values[BrokerSettings.replicaFetchMinimumBytes] == 1
+        settings.streamWindowByteCount = Int(
+            Int32(clamping: values[BrokerSettings.replicaFetchResponseBytes]))
+        let timeout = Int64(values[BrokerSettings.replicaSocketMilliseconds])
+        // Pings also keep the leader from closing the connection as idle.
+        let idle = values[BrokerSettings.connectionsMaximumIdleMilliseconds]
+        settings.streamTimeout = .milliseconds(timeout)
+        settings.streamPingInterval = .milliseconds(idle < 0 ? timeout : min(timeout, idle)) / 3
+        settings.lane = core.lane.index
+        core.replicas.settings = settings
     }
 
     /// Followers are checked from time to time while some may fall behind. An idle lane is not woken for it.
@@ -133,6 +153,8 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
             return core.replicas.fail(fetch, now: now)
         }
         if core.lostBrokers.remembers(fetch.leader) { leaderAnswered(fetch.leader) }
+        response.offersStreams =
+            core.peers.link(to: fetch.leader, .replicaFetches)?.versions[.replicaStream] != nil
         if codec.lacksLogStart { return handleWithLogStarts(response, to: fetch) }
         core.replicas.handleFetchResponse(response, to: fetch, now: now)
         codec.reuse(&response)

@@ -19,7 +19,9 @@ final class ConnectionState {
     var software: (name: String, version: String)?
     /// What the telemetry service knows about the client.
     var clientInstance: AnyObject?
-    var producerWindow = ProducerWindow()
+    var producer = SyncPolicy.Producer()
+    /// The leader's end of a replication stream, which ends with the connection.
+    var replicaFeed: (any TicketHolder)?
     /// Nil on listeners without SASL.
     let authentication: ConnectionAuthentication?
     /// Requests pass the `AuthenticationGate`.

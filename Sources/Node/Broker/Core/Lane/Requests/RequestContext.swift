@@ -191,7 +191,7 @@ final class RequestContext: @unchecked Sendable {
             var position = own.range.lowerBound
             for splice in splices {
                 payload.append(BufferSlice(own.buffer, position..<(start + splice.position)))
-                payload.append(regions[splice.token])
+                payload.append(records: regions[splice.token])
                 position = start + splice.position
             }
             payload.append(BufferSlice(own.buffer, position..<own.range.upperBound))

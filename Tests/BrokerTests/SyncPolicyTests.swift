@@ -8,10 +8,10 @@ import Testing
 @testable import Broker
 
 /// The clock of these nodes moves only when a test moves it, so a delayed sync never begins by itself.
-@Suite("Syncs that wait for a stream")
-struct StreamDelayTests {
+@Suite("When a lane syncs")
+struct SyncPolicyTests {
     private static func large() -> BufferSlice {
-        TestBatches.batch(value: [UInt8](repeating: 7, count: StreamDelay.requestByteCount))
+        TestBatches.batch(value: [UInt8](repeating: 7, count: SyncPolicy.Producer.bulkByteCount))
     }
 
     /// A node that has just synced the first record of `events`.
@@ -65,20 +65,55 @@ struct StreamDelayTests {
 
     @Test("A stream without pauses is synced once in each interval")
     func interval() {
-        var stream = StreamDelay(milliseconds: 5)
+        var policy = SyncPolicy(delayMilliseconds: 5)
         var syncTimes: [UInt64] = []
         for now in stride(from: UInt64(100_000_000), through: 112_000_000, by: 100_000) {
-            stream.noteAppend(at: now)
-            if now < stream.deadline { continue }
-            stream.noteSync(at: now)
+            policy.noteBulkAppend(at: now)
+            if policy.delay(areAllBulk: true, now: now) != nil { continue }
+            policy.noteSync(at: now)
             syncTimes.append(now / 1_000_000)
         }
         #expect(syncTimes == [100, 105, 110])
     }
 
+    @Test(
+        "What an only replica has acknowledged is listed and deleted, but no later record",
+        arguments: [false, true])
+    func acknowledged(deletes: Bool) throws {
+        let (node, client) = try start()
+        try client.produce("events", Self.large(), acks: 1)
+        #expect(isDelaying(node))
+        let deletion = DeleteRecordsRequest(
+            topics: [.init(name: "events", partitions: [.init(partitionIndex: 0, offset: Offset(-1))])],
+            timeoutMilliseconds: 1000)
+        let listing = ListOffsetsRequest(
+            replicaID: -1,
+            topics: [.init(name: "events", partitions: [.init(partitionIndex: 0, timestamp: -1)])])
+        nonisolated(unsafe) let sender = client
+        // The lane sends both requests to itself, so that it finds them in one turn.
+        node.node.lanes.performAndWait { lane in
+            guard lane.index == 0 else { return }
+            if deletes {
+                try? sender.send(deletion, version: 2)
+            } else {
+                try? sender.send(listing, version: 5)
+            }
+            try? sender.send(BrokerClient.produce("events", [(0, TestBatches.batch())]), version: 9)
+        }
+        if deletes {
+            #expect(
+                try client.receive(DeleteRecordsRequest.self, version: 2).topics[0].partitions[0].lowWatermark
+                    == 2)
+        } else {
+            #expect(
+                try client.receive(ListOffsetsRequest.self, version: 5).topics[0].partitions[0].offset
+                    == Offset(2))
+        }
+    }
+
     @Test("A producer has room between five requests in flight and three quarters of the most that it had")
     func window() {
-        var window = ProducerWindow()
+        var window = SyncPolicy.Producer()
         #expect((1...40).filter { window.hasRoom(inFlight: $0) }.isEmpty)
         #expect((1...40).filter { window.hasRoom(inFlight: $0) } == Array(6...30))
     }

@@ -1,27 +1,24 @@
 internal import Base
 internal import Synchronization
 
-/// Tracks the syncs of active segments that one lane (thread) has in flight in one log directory.
-///
-/// A disk performs several concurrent syncs almost as fast as one, and a large sync costs no more CPU than a
-/// small one. So a lane may postpone new syncs (`LogLane.holdsSyncs`) until those in flight have finished,
-/// and then start them together. Each sync then covers more appends.
-final class SyncWave {
+/// Counts the writes and syncs that one lane (thread) has in flight in one log directory, for their limits,
+/// for metrics, and to notice a disk that hangs.
+final class LaneDisk {
     let directory: LogDirectory
     private let timeSource: any TimeSource
     /// A histogram of how long syncs took, including those of rolls.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
     /// The number of active-segment syncs in flight.
-    var count = 0 {
+    var syncCount = 0 {
         didSet {
-            syncs.note(count - oldValue)
-            directory.appendSyncCount.add(count - oldValue, ordering: .relaxed)
+            syncs.note(syncCount - oldValue)
+            directory.appendSyncCount.add(syncCount - oldValue, ordering: .relaxed)
         }
     }
-    /// Whether postponed syncs may start during the current flush.
-    var isReleased = false
     /// The files and directories that stay open until the syncs of rolls and new logs have completed.
     var heldFileCount = 0 { didSet { syncs.note(heldFileCount - oldValue) } }
+    /// The writes of tails in flight.
+    var tailWriteCount = 0 { didSet { syncs.note(tailWriteCount - oldValue) } }
     /// Whether the lane has appended in this turn and not flushed yet. It may be blocked in a write.
     var isAppending = false {
         didSet {

@@ -1,0 +1,155 @@
+"""Replication streams and tails in memory, with real processes and librdkafka."""
+
+import re
+import ssl
+import time
+import urllib.request
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from clusters import NODES, WITHOUT_BALANCER, Cluster
+from harness import SECURED_NODES, make_certificates, stores
+from rest_client import basic
+from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
+
+PARTITIONS = 12
+
+
+class UnevenCluster(Cluster):
+    """Node N has N lanes, so most partitions are on different lanes of their leader and their followers."""
+
+    def settings_of(self, node):
+        return {**super().settings_of(node), **WITHOUT_BALANCER, "dmq.lanes": node}
+
+    def get(self, node, path):
+        with urllib.request.urlopen(f"http://{self.addresses[node]}{path}") as response:
+            return response.read().decode()
+
+    def total(self, metric):
+        pages = "".join(self.get(node, "/metrics") for node in self.nodes)
+        return sum(float(value) for value in re.findall(rf"^{metric} (\S+)$", pages, re.M))
+
+
+class SecuredCluster(UnevenCluster):
+    def __init__(self, system):
+        folder = system.new_path("certificates")
+        make_certificates(system, folder)
+        self.authority = str(folder / "ca.pem")
+        own = {"listener.security.protocol.map": "CLIENTS:SASL_SSL", "connections.max.reauth.ms": 4000}
+        super().__init__(system, SECURED_NODES | stores(folder) | own, listener="CLIENTS")
+
+    @property
+    def client_settings(self):
+        login = {"sasl.mechanism": "PLAIN", "sasl.username": "admin", "sasl.password": "secret"}
+        tls = {"security.protocol": "SASL_SSL", "ssl.ca.location": self.authority}
+        return super().client_settings | login | tls
+
+    def get(self, node, path):
+        request = urllib.request.Request(f"https://{self.addresses[node]}{path}", headers=basic("admin"))
+        with urllib.request.urlopen(
+            request, context=ssl.create_default_context(cafile=self.authority)
+        ) as page:
+            return page.read().decode()
+
+    def is_ready(self, node):
+        try:
+            self.get(node, "/health/ready")
+        except OSError:
+            return False
+        return True
+
+
+class Traffic:
+    """Writes rounds of one record for each partition, and remembers the acknowledged ones."""
+
+    def __init__(self, cluster, config=None):
+        self.settings = {**cluster.client_settings, "log_level": 0}
+        admin = AdminClient(self.settings)
+        topic = NewTopic("events", PARTITIONS, len(cluster.nodes), config=config or {})
+        admin.create_topics([topic])["events"].result(PATIENCE_SECONDS)
+        self.producers = {acks: Producer({**self.settings, "acks": acks}) for acks in ("all", "1")}
+        self.acknowledged = set()
+
+    def write(self, acks="all"):
+        first = len(self.acknowledged)
+        for partition in range(PARTITIONS):
+            value = b"%d" % (first + partition)
+            self.producers[acks].produce("events", value, partition=partition, on_delivery=self._note)
+        assert self.producers[acks].flush(PATIENCE_SECONDS) == 0
+
+    def _note(self, error, message):
+        assert error is None
+        self.acknowledged.add(message.value())
+
+    def write_until(self, what, condition):
+        wait_for(what, lambda: self.write() or condition(), pause=SHORT_PAUSE)
+
+    def expect_all(self):
+        consumer = Consumer({**self.settings, "group.id": "none", "enable.auto.commit": False})
+        consumer.assign([TopicPartition("events", partition, 0) for partition in range(PARTITIONS)])
+        missing = set(self.acknowledged)
+
+        def read():
+            missing.difference_update(message.value() for message in consumer.consume(10_000, 0.05))
+            return not missing
+
+        wait_for("all acknowledged records", read, pause=SHORT_PAUSE)
+        consumer.close()
+
+
+def stream_all(cluster, traffic):
+    wanted = (len(NODES) - 1) * PARTITIONS
+    traffic.write_until("streams for all followers", lambda: cluster.total("dmq_streamed_replicas") == wanted)
+
+
+@pytest.mark.parametrize(
+    ("back_end", "durability"), [("auto", "synced"), ("epoll", "synced"), ("auto", "page-cache")]
+)
+def test_pushed_records_survive_a_kill_of_all_nodes(system, back_end, durability):
+    cluster = UnevenCluster(system, {"dmq.io.back.end": back_end})
+    traffic = Traffic(cluster, {"dmq.ack.durability": durability})
+    stream_all(cluster, traffic)
+    if durability == "synced":
+        traffic.write_until("a tail", lambda: cluster.total("dmq_tail_memory_bytes") > 0)
+    traffic.write()
+    cluster.crash()
+    traffic.expect_all()
+
+
+@pytest.mark.parametrize("back_end", ["auto", "epoll"])
+def test_records_with_acks_1_are_in_their_segments_with_the_tail_before_them(system, back_end):
+    cluster = UnevenCluster(system, {"dmq.io.back.end": back_end}, voters=1)
+    traffic = Traffic(cluster)
+    traffic.write("1")
+    traffic.write_until("a tail", lambda: cluster.total("dmq_tail_memory_bytes") > 0)
+    traffic.write("1")
+    cluster.stop(1, kills=True)
+    (journal,) = cluster.data(1).glob("dmq-journal-*")
+    journal.unlink()
+    cluster.start(1)
+    traffic.expect_all()
+
+
+def test_streams_are_switched_off_and_on_under_traffic(system):
+    cluster = UnevenCluster(system)
+    traffic = Traffic(cluster)
+    stream_all(cluster, traffic)
+    cluster.dmq("config", "set", "--broker", "all", "dmq.replica.stream.enable=false")
+    traffic.write_until("the end of all streams", lambda: cluster.total("dmq_streamed_replicas") == 0)
+    cluster.dmq("config", "set", "--broker", "all", "dmq.replica.stream.enable=true")
+    stream_all(cluster, traffic)
+    traffic.expect_all()
+    wait_for("idle nodes to write their tails", lambda: cluster.total("dmq_tail_memory_bytes") == 0)
+
+
+def test_streams_log_in_again_while_they_carry_records(system):
+    cluster = SecuredCluster(system)
+    traffic = Traffic(cluster)
+    stream_all(cluster, traffic)
+    end = time.monotonic() + 5
+    traffic.write_until("the end of the first sessions", lambda: time.monotonic() > end)
+    stream_all(cluster, traffic)
+    traffic.expect_all()
+    assert not any("replication stream" in cluster.log(node) for node in NODES)
