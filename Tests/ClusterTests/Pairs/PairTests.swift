@@ -35,6 +35,12 @@ struct PairTests {
         }
     }
 
+    @Test("records above the compacted part can be given up after that part was copied from a shorter log")
+    func lossAboveCopiedPart() throws {
+        let pair = try #require(EventPair.all.first { $0.name == "copiedLive/peer-folderRemoved" })
+        #expect(try pair.run(seed: 1).problems == [])
+    }
+
     @Test("deleted records, a false report of loss and a folder that outlasts its topic are found")
     func plantedFaults() throws {
         let (problems, _) = try EventPair(first: .nothing, second: .crashAll([1, 2, 3])).run(seed: 1) { run in

@@ -27,7 +27,9 @@ public final class LogRepair {
     /// The segments below this offset have had their turn.
     private var position = Offset.zero
     /// All offsets below this one are taken from another replica.
-    private var copiedEndOffset = Offset.zero
+    public private(set) var copiedEndOffset = Offset.zero
+    /// Whether all segments below `copiedEndOffset` are replaced, whatever becomes of the later ones.
+    private var isCopyComplete = false
     private var hasSkipped = false
 
     /// Begins an attempt. Until `end`, the log is not compacted and stays on its lane.
@@ -70,6 +72,9 @@ public final class LogRepair {
         }
         guard let index = found else { return .done }
         let segment = log.segments[index]
+        if copiedEndOffset > .zero, segment.baseOffset >= copiedEndOffset, !hasSkipped {
+            isCopyComplete = true
+        }
         if segment === log.segments.active {
             try endActiveSegment()
             return .awaitCheckpoint
@@ -86,7 +91,7 @@ public final class LogRepair {
         return .rewrite(
             SegmentRewrite(
                 log, index, missing: Array(missing.ranges), plan(segment, offsets),
-                mayGiveUp: mayGiveUp && copiedEndOffset == .zero, mayGiveUp ? outcomes(in: offsets) : nil))
+                mayGiveUp: mayGiveUp, mayGiveUp ? outcomes(in: offsets) : nil))
     }
 
     /// Only sealed segments are swapped. An empty one cannot be sealed, and just gets new files.
@@ -225,7 +230,7 @@ public final class LogRepair {
         log.integrity.isRepairing = false
         log.fileWork.endStep()
         var obstacle = obstacle
-        if obstacle == nil, !hasSkipped { log.integrity.leftovers.isPartlyCopied = false }
+        if isCopyComplete || obstacle == nil && !hasSkipped { log.integrity.leftovers.isPartlyCopied = false }
         do throws(LogError) {
             if !log.lacksRecords { try deriveProducersAgain() }
         } catch {

@@ -179,7 +179,13 @@ final class RepairAttempt {
     }
 
     private func feed(_ rewrite: SegmentRewrite) {
-        if let wanted = rewrite.wanted { return ask(sources[...], for: wanted, rewrite, Refusals()) }
+        if let wanted = rewrite.wanted {
+            // Records above the compacted part may come from any copy, or be given up.
+            if purgeMark != nil, wanted.lowerBound >= repair.copiedEndOffset {
+                (sources, purgeMark) = (copies.sources, nil)
+            }
+            return ask(sources[...], for: wanted, rewrite, Refusals())
+        }
         repair.commit(rewrite) { [self] failure in
             if let failure { return abandon(rewrite, failure) }
             outcome.lostRanges += rewrite.lostRanges
