@@ -61,7 +61,7 @@ final class PairRun {
         if stops || !isLive { try cluster.stop(1) }
         if !isLive { try applyFirstEvent() }
         if let (event, node) = pair.second.damage { try FileChange(history: history, id: node).apply(event) }
-        // A running node never reads its journal. The segments and tails of an intact one have the same batches.
+        // A running node never reads its journal, whose batches are in its segments and tails.
         let survey = DiskSurvey(
             cluster, store, journalsOf: cluster.servers.filter { $0.node == nil }.map(\.id))
         owed = TopicShape.all.map { shape in
