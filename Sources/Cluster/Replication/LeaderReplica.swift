@@ -8,8 +8,8 @@ public import SystemIO
 ///
 /// The high watermark is what consumers may read up to and what `acks=all` waits for: the smallest end offset
 /// of the in-sync replicas, counting what is on stable storage, or what is written where the topic takes the
-/// page cache for durable enough (`dmq.ack.durability`). It follows this broker's log, which moves at the end
-/// of a lane's turn and when a sync has ended, and the reports of followers.
+/// page cache for durable enough (`dmq.ack.durability`). It advances when this broker's log is written or
+/// synced, and when a follower reports its offsets.
 public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     public private(set) var log: PartitionLog
     public internal(set) var assignment: PartitionAssignment

@@ -32,7 +32,7 @@ extension ReplicaFetcher {
 
     /// Leaves a replica out of the requests until its log has left the journal and its file work has ended.
     /// Then runs `step`, unless the replica has left or its log has moved, and waits for the file work of
-    /// that too.
+    /// `step` too.
     func pauseForFileWork(
         _ replica: FollowerReplica, _ now: Duration, then step: @escaping () -> Void = {}
     ) {

@@ -85,7 +85,7 @@ struct LaneSample: Sendable {
     let journals: [(path: String, statistics: JournalStatistics)]
     let inSyncChanges: InSyncChanges
     let streamedCount: Int
-    /// Of the whole node.
+    /// The memory of the tails of all lanes, so each lane reports the same value.
     let tailByteCount: Int
     let lostRecordCount: Int
     let groupCount: Int

@@ -13,7 +13,7 @@ internal import SystemIO
 ///
 /// At most one sync of the active segment is in flight. Later appends wait and share the next one. The files
 /// of a roll are synced in the background, and `syncedEndOffset` does not pass the old segment's end before
-/// that has completed.
+/// those syncs have completed.
 final class GroupCommit: AppendCompletionHandler {
     private(set) var queuedEndOffset: Offset
     private(set) var writtenEndOffset: Offset
