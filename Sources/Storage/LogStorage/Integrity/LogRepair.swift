@@ -31,6 +31,7 @@ public final class LogRepair {
     /// Whether all segments below `copiedEndOffset` are replaced, whatever becomes of the later ones.
     private var isCopyComplete = false
     private var hasSkipped = false
+    private var copiesFromReplica: Bool { copiedEndOffset > .zero }
 
     /// Begins an attempt. Until `end`, the log is not compacted and stays on its lane.
     public init(_ log: PartitionLog, in logs: LogManager) {
@@ -70,11 +71,11 @@ public final class LogRepair {
         let found = log.segments.all.firstIndex {
             $0.baseOffset >= position && ($0.health.isDamaged || $0.baseOffset < copiedEndOffset)
         }
+        // Without a source for the compacted part, an earlier copy is complete only when nothing is left.
+        let isPastCopy = found.map { log.segments[$0].baseOffset >= copiedEndOffset && copiesFromReplica }
+        if isPastCopy ?? true, !hasSkipped { isCopyComplete = true }
         guard let index = found else { return .done }
         let segment = log.segments[index]
-        if copiedEndOffset > .zero, segment.baseOffset >= copiedEndOffset, !hasSkipped {
-            isCopyComplete = true
-        }
         if segment === log.segments.active {
             try endActiveSegment()
             return .awaitCheckpoint
@@ -230,7 +231,7 @@ public final class LogRepair {
         log.integrity.isRepairing = false
         log.fileWork.endStep()
         var obstacle = obstacle
-        if isCopyComplete || obstacle == nil && !hasSkipped { log.integrity.leftovers.isPartlyCopied = false }
+        if isCopyComplete { log.integrity.leftovers.isPartlyCopied = false }
         do throws(LogError) {
             if !log.lacksRecords { try deriveProducersAgain() }
         } catch {

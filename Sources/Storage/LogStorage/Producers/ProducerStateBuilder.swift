@@ -108,7 +108,7 @@ struct ProducerStateBuilder {
     ) throws {
         let floor =
             from > segment.baseOffset ? try segment.offsetIndex().floor(offset: from)?.position ?? 0 : 0
-        let file = try segment.tail ?? segment.file()
+        let file = try segment.fileForReading()
         let isRebuilt = rebuildFrom != nil
         if isRebuilt, segment.isSealed { segment.reopenTransactionIndex() }
         let unchecked = segment.uncheckedBytes
