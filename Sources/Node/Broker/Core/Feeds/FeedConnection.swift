@@ -97,18 +97,13 @@ final class FeedConnection: WokenFetch, TicketHolder, TimerHandler {
     private func send(_ message: borrowing FeedMessage) {
         let (bytes, idByteCount) = (message.writer.bytes, MemoryLayout<Int32>.size)
         let room = broker.core.lane.outboundRoom(byteCount: idByteCount + bytes.count)
-        var next = room.range.lowerBound
-        let start = next + idByteCount
-        room.buffer.storeBigEndian(UInt32(bitPattern: NodeLink.pushID), at: next)
-        room.buffer.copy(bytes.span.bytes, to: start)
+        room.buffer.storeBigEndian(UInt32(bitPattern: NodeLink.pushID), at: room.range.lowerBound)
+        room.buffer.copy(bytes.span.bytes, to: room.range.lowerBound + idByteCount)
         var payload = OutboundPayload()
-        for (position, slice) in message.slices {
-            payload.append(BufferSlice(room.buffer, next..<start + position))
-            payload.append(
-                records: FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
-            next = start + position
+        payload.append(room, splicing: message.slices) { position, slice in
+            let records = FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount)
+            return (idByteCount + position, records)
         }
-        payload.append(BufferSlice(room.buffer, next..<room.range.upperBound))
         opening.connection.push(payload)
         broker.core.metrics.noteReplicated(sentByteCount: message.recordByteCount)
     }

@@ -185,16 +185,11 @@ final class RequestContext: @unchecked Sendable {
             }
             let own = core.lane.outboundRoom(byteCount: bytes.byteCount)
             own.buffer.copy(bytes, to: own.range.lowerBound)
-            // Splices count the length prefix, which is not part of the payload.
-            let start = own.range.lowerBound - MessageWriter.lengthPrefixByteCount
             var payload = exchange(&broker.encoder.payload, with: OutboundPayload())
-            var position = own.range.lowerBound
-            for splice in splices {
-                payload.append(BufferSlice(own.buffer, position..<(start + splice.position)))
-                payload.append(records: regions[splice.token])
-                position = start + splice.position
+            payload.append(own, splicing: splices) {
+                // Splices count the length prefix, which is not part of the payload.
+                ($0.position - MessageWriter.lengthPrefixByteCount, regions[$0.token])
             }
-            payload.append(BufferSlice(own.buffer, position..<own.range.upperBound))
             ticket.complete(payload)
             payload.removeAll()
             broker.encoder.payload = payload
