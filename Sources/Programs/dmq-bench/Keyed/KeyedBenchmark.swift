@@ -31,10 +31,7 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
 
     private static func targets(_ point: KeyedPoint) -> [Target] {
         if point.rate != nil {
-            return [
-                Target(latency[0], .ratioAtMost(point.nodeCount == 1 ? 1.5 : 2)),
-                Target(latency[1], .ratioAtMost(3)),
-            ]
+            return [Target(latency[0], .ratioAtMost(1.5)), Target(latency[1], .ratioAtMost(3))]
         }
         // With few partitions batches are full, and the disk's bandwidth decides.
         return point.partitionCount < 100 ? [] : [Target(.throughput, .ratioAtLeast(0.8))]

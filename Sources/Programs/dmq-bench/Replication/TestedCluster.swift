@@ -138,9 +138,15 @@ final class TestedCluster {
             topics: [
                 .init(name: name, numPartitions: -1, replicationFactor: -1, assignments: assignments)
             ], timeoutMilliseconds: 60_000)
-        let response = try ask(0, request, version: 7)
-        guard let made = response.topics.first, made.errorCode == .none else {
-            throw BenchmarkError.broker("topic not created: \(response.topics.first?.errorMessage ?? "")")
+        // On a slow machine, creating thousands of logs can cost the controller its leadership. The request
+        // is then refused or repeated, although its topic may exist.
+        var made: CreateTopicsResponse.CreatableTopicResult?
+        try wait(for: "a controller to create the topic") {
+            made = try ask(0, request, version: 7).topics.first
+            return made?.errorCode != .notController
+        }
+        guard let made, made.errorCode == .none || made.errorCode == .topicAlreadyExists else {
+            throw BenchmarkError.broker("topic not created: \(made?.errorMessage ?? "")")
         }
         try awaitReplicas(of: name)
     }
