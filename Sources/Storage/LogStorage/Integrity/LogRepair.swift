@@ -71,7 +71,7 @@ public final class LogRepair {
         let found = log.segments.all.firstIndex {
             $0.baseOffset >= position && ($0.health.isDamaged || $0.baseOffset < copiedEndOffset)
         }
-        // Without a source for the compacted part, an earlier copy is complete only when nothing is left.
+        // Without a source for the compacted part, an earlier copy is complete once no segment is damaged.
         let isPastCopy = found.map { log.segments[$0].baseOffset >= copiedEndOffset && copiesFromReplica }
         if isPastCopy ?? true, !hasSkipped { isCopyComplete = true }
         guard let index = found else { return .done }
