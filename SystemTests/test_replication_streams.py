@@ -18,10 +18,13 @@ PARTITIONS = 12
 
 
 class UnevenCluster(Cluster):
-    """Node N has N lanes, so most partitions are on different lanes of their leader and their followers."""
+    """Most partitions are on different lanes of their leader and their followers.
+
+    The lanes of node 3 share their connections, and those of the others do not.
+    """
 
     def settings_of(self, node):
-        return {**super().settings_of(node), **WITHOUT_BALANCER, "dmq.lanes": node}
+        return {**super().settings_of(node), **WITHOUT_BALANCER, "dmq.lanes": {1: 1, 2: 2, 3: 8}[node]}
 
     def get(self, node, path):
         with urllib.request.urlopen(f"http://{self.addresses[node]}{path}") as response:
@@ -29,7 +32,7 @@ class UnevenCluster(Cluster):
 
     def total(self, metric):
         pages = "".join(self.get(node, "/metrics") for node in self.nodes)
-        return sum(float(value) for value in re.findall(rf"^{metric} (\S+)$", pages, re.M))
+        return sum(float(value) for value in re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", pages, re.M))
 
 
 class SecuredCluster(UnevenCluster):
@@ -72,10 +75,10 @@ class Traffic:
         self.producers = {acks: Producer({**self.settings, "acks": acks}) for acks in ("all", "1")}
         self.acknowledged = set()
 
-    def write(self, acks="all"):
+    def write(self, acks="all", padding=0):
         first = len(self.acknowledged)
         for partition in range(PARTITIONS):
-            value = b"%d" % (first + partition)
+            value = b"%d" % (first + partition) + bytes(padding)
             self.producers[acks].produce("events", value, partition=partition, on_delivery=self._note)
         assert self.producers[acks].flush(PATIENCE_SECONDS) == 0
 
@@ -142,6 +145,25 @@ def test_streams_are_switched_off_and_on_under_traffic(system):
     stream_all(cluster, traffic)
     traffic.expect_all()
     wait_for("idle nodes to write their tails", lambda: cluster.total("dmq_tail_memory_bytes") == 0)
+
+
+def test_heavy_streams_leave_the_shared_connection(system):
+    class EvenCluster(UnevenCluster):
+        def settings_of(self, node):
+            return super().settings_of(node) | {"dmq.lanes": 8}
+
+    cluster = EvenCluster(system, {"replica.fetch.response.max.bytes": 2_000_000})
+    traffic = Traffic(cluster)
+    stream_all(cluster, traffic)
+    shared = cluster.total("dmq_connections")
+    # Each record exceeds a quarter of the window.
+    traffic.write(padding=600_000)
+    # Each of six pairs of brokers had one connection, and gets one for each of four partitions.
+    traffic.write_until(
+        "a connection for each stream", lambda: cluster.total("dmq_connections") >= shared + 18
+    )
+    stream_all(cluster, traffic)
+    traffic.expect_all()
 
 
 def test_streams_log_in_again_while_they_carry_records(system):

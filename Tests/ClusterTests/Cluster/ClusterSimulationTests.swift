@@ -83,6 +83,25 @@ struct ClusterSimulationTests {
         #expect(simulation.visitCount > 0 && streamedCount > 0 && tailByteCount > 0)
     }
 
+    @Test(
+        "the lanes of a follower share one connection to a leader, unless their streams are heavy",
+        arguments: [false, true])
+    func sharedConnections(isHeavy: Bool) throws {
+        let simulation = try ClusterSimulation(seed: 2, faults: [], serverCount: 3, laneCount: 8)
+        for server in simulation.servers {
+            server.dataPathSettings = isHeavy ? ["replica.fetch.response.max.bytes": "400"] : [:]
+        }
+        var (feedCount, connectionCount) = (0, 0)
+        simulation.plantInNode = { node in
+            let services = node.lanes.all.map { $0.service(FeedService.self) }
+            feedCount = max(feedCount, services.flatMap(\.feeds).count)
+            connectionCount = max(connectionCount, services.flatMap(\.connections).count)
+        }
+        #expect(simulation.run(faultMilliseconds: 2500) == nil)
+        #expect(feedCount > 2)
+        #expect((connectionCount > 2) == isHeavy, "\(connectionCount) for \(feedCount) streams")
+    }
+
     @Test("a seed runs in the same way again")
     func replay() throws {
         #expect(dmq_hashing_is_stable() != 0)

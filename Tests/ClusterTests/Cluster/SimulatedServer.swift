@@ -76,5 +76,7 @@ final class SimulatedServer {
             ("dmq.tail.memory.bytes", "5000"), ("replica.fetch.response.max.bytes", "4000"),
         ]
         for (name, value) in variants where generator.chance(1, in: 6) { dataPathSettings[name] = value }
+        // By default, only brokers with more lanes than these share connections.
+        if generator.chance(2, in: 3) { dataPathSettings["dmq.replica.stream.shared.lanes"] = "3" }
     }
 }

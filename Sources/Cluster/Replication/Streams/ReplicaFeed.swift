@@ -80,7 +80,7 @@ public final class ReplicaFeed {
         self.partitionByteCount = min(partitionByteCount, Self.largestReadByteCount)
     }
 
-    /// The connection has ended.
+    /// The stream has ended.
     public func close() {
         wake = { _ in }
         for slot in slots.indices { slots[slot].leader?.endFeed(to: nodeID) }

@@ -3,7 +3,7 @@ internal import LogStorage
 internal import RecordFormat
 public import SystemIO
 
-/// The follower's end of a replication stream: a connection on which one lane of a leader pushes records. It
+/// The follower's end of a replication stream, on which one lane of a leader pushes records. It
 /// decides what is sent, and sends nothing itself. `ReplicaFeed` is the other end.
 ///
 /// | state | on | next |
@@ -32,8 +32,8 @@ public final class ReplicaStream {
     public let leader: Int32
     /// The leader's lane.
     public let lane: Int
-    /// See `ReplicationSettings.streamWindowByteCount`.
-    public let windowByteCount: Int
+    /// See `ReplicationSettings.streamWindowByteCount`. It may be lowered for `Step.open`.
+    public var windowByteCount: Int
     private(set) var state = State.opening
     /// The partitions that it carries.
     private(set) var count = 0

@@ -1,5 +1,5 @@
-// What a leader pushes on a replication stream. A message is a frame with the correlation ID -1, followed by
-// entries. Each entry is one byte for its kind, and then these big-endian numbers:
+// What a leader pushes on a replication stream. A message is a frame with the broker's `PushHeader`, followed
+// by entries. Each entry is one byte for its kind, and then these big-endian numbers:
 //
 //   kind  entry          fields (bytes)
 //   1     records        slot (4), the follower's log end offset before them (8), high watermark (8),

@@ -13,13 +13,16 @@ public struct ReplicaStreamRequest: RequestMessage {
     public static let apiKey = APIKey.replicaStream
     /// What answers it.
     public typealias Response = ReplicaStreamResponse
-    public static let minimumByteCount = 34
+    public static let minimumByteCount = 38
 
     /// A node's ID. In all versions.
     public var replicaID: Int32
 
     /// In all versions.
     public var replicaEpoch: Int64
+
+    /// In all versions.
+    public var streamID: Int32
 
     /// In all versions.
     public var sequence: Int64
@@ -42,6 +45,7 @@ public struct ReplicaStreamRequest: RequestMessage {
     public init(
         replicaID: Int32 = 0,
         replicaEpoch: Int64 = -1,
+        streamID: Int32 = 0,
         sequence: Int64 = 0,
         lane: Int32 = 0,
         windowBytes: Int32 = 0,
@@ -50,6 +54,7 @@ public struct ReplicaStreamRequest: RequestMessage {
     ) {
         self.replicaID = replicaID
         self.replicaEpoch = replicaEpoch
+        self.streamID = streamID
         self.sequence = sequence
         self.lane = lane
         self.windowBytes = windowBytes
@@ -62,6 +67,7 @@ public struct ReplicaStreamRequest: RequestMessage {
         self.init()
         replicaID = try reader.int32("replicaID")
         replicaEpoch = try reader.int64("replicaEpoch")
+        streamID = try reader.int32("streamID")
         sequence = try reader.int64("sequence")
         lane = try reader.int32("lane")
         windowBytes = try reader.int32("windowBytes")
@@ -74,6 +80,7 @@ public struct ReplicaStreamRequest: RequestMessage {
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(replicaID)
         writer.int64(replicaEpoch)
+        writer.int32(streamID)
         writer.int64(sequence)
         writer.int32(lane)
         writer.int32(windowBytes)

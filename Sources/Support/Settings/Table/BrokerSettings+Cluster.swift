@@ -116,6 +116,10 @@ extension BrokerSettings {
         "dmq.replica.stream.enable", default: true, .any, .none, .clusterWide,
         meaning: "whether in-sync followers have their leaders push new records; they fetch them if this"
             + " is false, or if `replica.fetch.min.bytes` is above 1")
+    public static let replicaStreamSharedLanes = BrokerSetting<Int>(
+        "dmq.replica.stream.shared.lanes", default: 0, .integers(0...64),
+        meaning: "how many lanes of a follower share one connection to a leader for small batches; 0: 16 on"
+            + " a broker with at least eight lanes, and otherwise 1")
     public static let replicaFetchBackoffMilliseconds = BrokerSetting<Int>(
         "replica.fetch.backoff.ms", default: 1000, .atLeast(0), .milliseconds,
         meaning: "milliseconds that a follower waits before it fetches a partition again after an error")
@@ -167,6 +171,7 @@ extension BrokerSettings {
             replicaFetchWaitMilliseconds.descriptor,
             replicaFetchMinimumBytes.descriptor, replicaFetchMaximumBytes.descriptor,
             replicaFetchResponseBytes.descriptor, replicaStreamEnable.descriptor,
+            replicaStreamSharedLanes.descriptor,
             replicaFetchBackoffMilliseconds.descriptor,
             replicaSocketMilliseconds.descriptor, replicaFetchers.descriptor,
             replicaSelector.descriptor, highWatermarkCheckpointMilliseconds.descriptor,

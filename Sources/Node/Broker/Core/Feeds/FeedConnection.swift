@@ -1,55 +1,55 @@
 internal import Base
 internal import KafkaProtocol
-internal import LogStorage
-internal import NodeLinks
-internal import RecordFormat
-internal import Replication
 internal import Security
 internal import SystemIO
 internal import Transport
 
-/// Connects a `ReplicaFeed` with its follower. The connection is on the lane of the feed's partitions.
-final class FeedConnection: WokenFetch, TicketHolder, TimerHandler {
-    /// The request that has opened the stream.
+/// A follower's connection with the replication streams that it carries. Only the connection's lane uses it,
+/// and each stream has a `LaneFeed` on the lane of its partitions.
+final class FeedConnection: TicketHolder, @unchecked Sendable {
+    // @unchecked: other lanes use only `lane` and `gaps`.
+
+    let lane: Lane
+    let gaps = MessageGaps()
+    /// The request that has opened the first stream.
     private let opening: RequestContext
-    private let broker: BrokerLane
-    private let feed: ReplicaFeed
+    private let followerID: Int32
     private let ended: (FeedConnection) -> Void
-    private var sequence: Int64 = 0
-    private var timer: TimerID?
+    /// By stream ID, with the sequence of the last request.
+    private var streams: [Int32: (feed: LaneFeed, sequence: Int64)] = [:]
 
-    /// How long a new high watermark waits for records to travel with.
-    private static let highWatermarkMilliseconds: Int64 = 20
+    /// Twice the most that a follower opens: eight streams for each of 64 lanes.
+    private static let streamLimit = 1024
 
-    init(
-        _ request: ReplicaStreamRequest, _ context: RequestContext, ended: @escaping (FeedConnection) -> Void
-    ) {
+    init(from followerID: Int32, _ context: RequestContext, ended: @escaping (FeedConnection) -> Void) {
+        lane = context.core.lane
         opening = context
-        broker = context.broker
+        self.followerID = followerID
         self.ended = ended
-        feed = ReplicaFeed(
-            to: request.replicaID, of: context.core.replicas, windowByteCount: Int(request.windowBytes),
-            partitionByteCount: Int(request.partitionBytes))
-        // `ReplicaFeed.close` breaks this cycle.
-        feed.wake = { [self] in wake($0) }
     }
 
-    /// Carries out the commands of a later request.
+    /// - Parameter owner: the lane whose partitions the stream carries.
+    func openStream(_ request: ReplicaStreamRequest, on owner: BrokerLane) -> ErrorCode {
+        guard request.replicaID == followerID, streams[request.streamID] == nil,
+            streams.count < Self.streamLimit
+        else { return .invalidRequest }
+        streams[request.streamID] = (LaneFeed(request, on: owner, sendingThrough: self), 0)
+        return .none
+    }
+
+    /// Passes a later request of a stream on to its feed.
     func takeRequest(_ request: ReplicaStreamRequest, _ context: RequestContext) {
-        sequence += 1
-        guard request.sequence == sequence, request.replicaID == feed.nodeID else {
-            return close(because: "a request of the stream is missing")
+        guard request.replicaID == followerID, let (feed, sequence) = streams[request.streamID] else {
+            return close(because: "a request belongs to no stream")
         }
-        let commands = request.commands
-        do {
-            try feed.takeCommands(
-                commands.span.bytes, brokerEpoch: request.replicaEpoch, now: broker.core.monotonicTime
-            ) {
-                let lane = broker.placement.lane(of: $0)
-                return lane == broker.index ? nil : lane
-            }
-        } catch {
-            return close(because: "a command of the stream is malformed")
+        if request.sequence == ReplicaStreamRequest.closingSequence {
+            streams[request.streamID] = nil
+            feed.requestClose()
+        } else if request.sequence == sequence + 1 {
+            streams[request.streamID]?.sequence = request.sequence
+            feed.submitCommands(request.commands, brokerEpoch: request.replicaEpoch)
+        } else {
+            return close(because: "a request of the stream is missing")
         }
         // Not through the context, because the quotas of clients do not apply to replication.
         context.ticket.completeWithoutResponse()
@@ -57,54 +57,22 @@ final class FeedConnection: WokenFetch, TicketHolder, TimerHandler {
         context.retire()
     }
 
+    func push(_ message: OutboundPayload) { opening.connection.push(message) }
+
     /// The ACLs have changed. A connection keeps its principal, so requests need no check of their own.
     func checkPermission() {
         if !opening.allowsOnCluster(.clusterAction) { close(because: "the permission was revoked") }
     }
 
-    private func close(because reason: String) {
+    /// Ends all streams. Their partitions are fetched again.
+    func close(because reason: String) {
         opening.logRefusal("replication stream closed", .warn, [LogField("reason", reason)])
         opening.connection.close(because: reason)
     }
 
     func connectionEnded() {
-        feed.close()
-        cancelTimer()
+        for (feed, _) in exchange(&streams, with: [:]).values { feed.requestClose() }
         (opening.connection.context as? ConnectionState)?.replicaFeed = nil
         ended(self)
-    }
-
-    // MARK: Sending
-
-    private func wake(_ urgency: ReplicaFeed.Urgency) {
-        if urgency == .now { return broker.noteWoken(self) }
-        let lane = broker.core.lane
-        timer = lane.schedule(at: lane.moment(afterMilliseconds: Self.highWatermarkMilliseconds), self)
-    }
-
-    private func cancelTimer() { if let timer = timer.take() { broker.core.lane.cancel(timer) } }
-
-    func timerFired(_ tag: UInt64) {
-        timer = nil
-        broker.noteWoken(self)
-    }
-
-    func readAgain() {
-        cancelTimer()
-        feed.takeMessages(broker.core.coldReads.access, now: broker.core.monotonicTime) { send($0) }
-    }
-
-    private func send(_ message: borrowing FeedMessage) {
-        let (bytes, idByteCount) = (message.writer.bytes, MemoryLayout<Int32>.size)
-        let room = broker.core.lane.outboundRoom(byteCount: idByteCount + bytes.count)
-        room.buffer.storeBigEndian(UInt32(bitPattern: NodeLink.pushID), at: room.range.lowerBound)
-        room.buffer.copy(bytes.span.bytes, to: room.range.lowerBound + idByteCount)
-        var payload = OutboundPayload()
-        payload.append(room, splicing: message.slices) { position, slice in
-            let records = FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount)
-            return (idByteCount + position, records)
-        }
-        opening.connection.push(payload)
-        broker.core.metrics.noteReplicated(sentByteCount: message.recordByteCount)
     }
 }

@@ -13,7 +13,9 @@ final class FeedService: LaneService {
         }
     ]
 
-    private var connections: [FeedConnection] = []
+    /// The open streams of this lane's partitions, whichever lane has their connections.
+    var feeds: [LaneFeed] = []
+    private(set) var connections: [FeedConnection] = []
 
     init(_ broker: BrokerLane) {}
 
@@ -21,28 +23,39 @@ final class FeedService: LaneService {
         _ request: ReplicaStreamRequest, _ frame: BufferSlice, _ context: RequestContext
     ) {
         let state = context.connection.context as? ConnectionState
-        if let feed = state?.replicaFeed as? FeedConnection { return feed.takeRequest(request, context) }
+        let known = state?.replicaFeed as? FeedConnection
+        if let known, request.sequence != 0 { return known.takeRequest(request, context) }
         func respond(_ code: ErrorCode) { context.respond(ReplicaStreamResponse(errorCode: code)) }
         guard context.allowsOnCluster(.clusterAction) else { return respond(.clusterAuthorizationFailed) }
         guard request.sequence == 0, request.lane >= 0, request.windowBytes > 0, request.partitionBytes > 0
         else { return respond(.invalidRequest) }
         let lanes = context.broker.siblings.all
         let owner = lanes[Int(request.lane) % lanes.count]
-        guard owner === context.broker else {
-            if context.ticket.moveConnection(to: owner.core.lane, redelivering: frame) { return }
-            return respond(.notLeaderOrFollower)
+        // A connection for one stream goes to that stream's lane. Shared ones stay spread over all lanes.
+        if known == nil, request.streamID == ReplicaStreamRequest.soleStreamID,
+            context.ticket.moveConnection(to: owner.core.lane, redelivering: frame)
+        {
+            return
         }
-        let service = owner.service(FeedService.self)
-        let feed = FeedConnection(request, context) { ended in service.connections.removeAll { $0 === ended }
+        let connection = known ?? context.broker.service(FeedService.self).accept(request, context)
+        state?.replicaFeed = connection
+        respond(connection.openStream(request, on: owner))
+    }
+
+    private func accept(_ request: ReplicaStreamRequest, _ context: RequestContext) -> FeedConnection {
+        let connection = FeedConnection(from: request.replicaID, context) { [self] ended in
+            connections.removeAll { $0 === ended }
         }
-        service.connections.append(feed)
-        state?.replicaFeed = feed
-        respond(.none)
+        connections.append(connection)
+        return connection
     }
 
     func metadataChanged(_ delta: MetadataDelta) {
         if delta.changesAccessControl { for connection in connections { connection.checkPermission() } }
     }
 
-    func close() { for connection in connections { connection.connectionEnded() } }
+    func close() {
+        for connection in connections { connection.connectionEnded() }
+        for feed in feeds { feed.close() }
+    }
 }

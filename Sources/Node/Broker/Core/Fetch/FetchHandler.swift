@@ -53,6 +53,8 @@ enum FetchHandler {
     ) -> Bool {
         guard request.sessionEpoch == initialEpoch, request.sessionID == 0, request.replicaID >= 0,
             context.broker.hasBegun, isFromBroker(context),
+            // Replication streams on the connection would stay behind on this lane.
+            (context.connection.context as? ConnectionState)?.replicaFeed == nil,
             let lane = onlyLane(of: request, context.broker.placement)
         else { return false }
         return context.ticket.moveConnection(

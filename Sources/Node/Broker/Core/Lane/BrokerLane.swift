@@ -100,6 +100,7 @@ final class BrokerLane: @unchecked Sendable {
         }
         mover.moved = { [unowned self] in roles.reportDirectory(of: $0) }
         mover.isLeavingLane = { [unowned self] in outgoing[$0]?.isCommitted == true }
+        messenger.streams.siblings = { [unowned siblings] in siblings.all.map(\.messenger.streams) }
         // Clients may ask any lane for leaders.
         messenger.leaderLost = { [unowned siblings] id in
             for lane in siblings.all { lane.perform { $0.core.lostBrokers.noteLost(id) } }
@@ -160,6 +161,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Refuses requests that wait for replicas, and drops them: they hold the lane.
     func endReplicas() {
         core.replicas.close()
+        messenger.streams.close()
         incoming = IncomingPartitions()
         core.coldReads.end()
         for service in services { service.close() }
@@ -313,11 +315,7 @@ final class BrokerLane: @unchecked Sendable {
     /// The same for short work from another lane, which does it on its own thread if this lane sleeps.
     @discardableResult
     func perform(from sender: BrokerLane, _ body: @escaping @Sendable (BrokerLane) -> Void) -> Bool {
-        if sender === self {
-            body(self)
-            return true
-        }
-        return core.lane.submit(from: sender.core.lane, mayVisit: true) { [self] in body(self) }
+        core.lane.perform(from: sender.core.lane, mayVisit: true) { [self] in body(self) }
     }
 
     /// Takes over a log that was recovered at start.

@@ -51,6 +51,8 @@ final class PeerLinks {
         case replicaProgress
         /// The replication stream from one lane of a leader.
         case replicaStream(lane: Int)
+        /// The replication streams of several lanes of this broker.
+        case sharedReplicaStreams
         /// Reads of other replicas for the repair of a damaged one.
         case repairs
         /// A request that may wait at the other node, see `askWaiting`.
@@ -63,7 +65,7 @@ final class PeerLinks {
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
                 .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .repairs,
-                .replicaStream, .waiting:
+                .replicaStream, .sharedReplicaStreams, .waiting:
                 false
             }
         }

@@ -23,7 +23,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     /// Fires when a fetch is to be sent again.
     private var retry: (timer: TimerID, time: Duration)?
     fileprivate let codec: ReplicaFetchCodec
-    private let streams: StreamLinks
+    let streams: StreamLinks
     /// The brokers that fetches were sent to, until the metadata of brokers change.
     private var leaders: [PeerBroker] = []
 

@@ -1,82 +1,105 @@
 internal import Base
 internal import KafkaProtocol
-internal import NodeLinks
 internal import Replication
 internal import Settings
 internal import SystemIO
+internal import Transport
 
-/// The connections of a lane's replication streams to their leaders. `ReplicaStream` decides what they send.
-final class StreamLinks {
-    /// Called with the node ID of a leader when the connection of an open stream was lost.
+/// Connects the replication streams of a lane with their `StreamConnection`s, which may be on other lanes.
+/// `ReplicaStream` decides what they send.
+final class StreamLinks: @unchecked Sendable {
+    // @unchecked: other lanes use only `gaps` and `core.lane`.
+
+    /// Called with the node ID of a leader when a connection with open streams was lost.
     var leaderLost: (Int32) -> Void = { _ in }
-    private let core: LaneCore
+    /// The instances of all lanes, once they run.
+    var siblings: () -> [StreamLinks] = { [] }
+    let core: LaneCore
+    /// Between the reports that leave on the connections of this lane.
+    private let gaps = MessageGaps()
+    private var routes: [ObjectIdentifier: StreamRoute] = [:]
+    /// The connections on this lane.
+    private var connections: [StreamConnection.Key: StreamConnection] = [:]
+    /// What this lane receives from each leader, while it may share connections.
+    private var traffic: [Int32: StreamSharing.Traffic] = [:]
 
     init(_ core: LaneCore) { self.core = core }
 
+    // MARK: The streams of this lane
+
     /// - Parameter peer: nil if the leader's address is not known.
     func perform(_ step: ReplicaStream.Step, of stream: ReplicaStream, to peer: PeerBroker?) {
-        let use = PeerLinks.Use.replicaStream(lane: stream.lane)
-        if step == .close { return core.peers.close(stream.leader, use) }
+        if step == .close { return close(stream, peer) }
         guard let peer else { return stream.close() }
-        var request = ReplicaStreamRequest(replicaID: core.nodeID, replicaEpoch: core.brokerEpoch)
-        guard case .send(let sequence, let commands) = step else { return open(stream, request, peer, use) }
-        (request.sequence, request.commands) = (sequence, commands)
-        core.peers.send(
-            StreamReport(request, of: stream, milliseconds: timeoutMilliseconds), to: peer.id,
-            at: peer.address, use)
+        guard case .send(let sequence, let commands) = step else { return open(stream, to: peer) }
+        guard let route = routes[ObjectIdentifier(stream)] else { return }
+        let request = ReplicaStreamRequest(
+            replicaID: core.nodeID, replicaEpoch: core.brokerEpoch, sequence: sequence, commands: commands)
+        let isAlone = route.carrier.gaps.noteIsAlone(now: core.lane.now)
+        route.onCarrier(mayVisit: isAlone) { route.connection?.send(request, of: route, to: peer) }
     }
 
-    private var timeoutMilliseconds: Int64 { core.replicas.settings.streamTimeout.wholeMilliseconds }
-
-    private func open(
-        _ stream: ReplicaStream, _ request: ReplicaStreamRequest, _ peer: PeerBroker, _ use: PeerLinks.Use
-    ) {
-        var request = request
-        request.lane = Int32(stream.lane)
-        request.windowBytes = Int32(clamping: stream.windowByteCount)
-        request.partitionBytes = Int32(clamping: core.settings[BrokerSettings.replicaFetchMaximumBytes])
-        core.peers.ask(request, of: peer.id, at: peer.address, use, milliseconds: timeoutMilliseconds) {
-            [self] result in
-            guard case .success(let answer) = result else { return stream.close() }
-            core.peers.noteRefusal(answer.body.errorCode, of: .replicaStream)
-            guard answer.body.errorCode == .none, let link = core.peers.link(to: peer.id, use) else {
-                return stream.close()
-            }
-            link.pushed = { [self] in receive($0, on: stream) }
-            link.lost = { [self] _ in
-                stream.close()
-                leaderLost(stream.leader)
-            }
-            stream.noteOpened(now: core.monotonicTime)
-        }
+    private func open(_ stream: ReplicaStream, to peer: PeerBroker) {
+        let shared = sharedCarrier(for: peer.id)
+        let carrier = traffic[peer.id]?.isHeavy == true ? nil : shared
+        let key = StreamConnection.Key(
+            leader: peer.id, use: carrier == nil ? .replicaStream(lane: stream.lane) : .sharedReplicaStreams)
+        // A burst of one lane must not fill the connection for long before it is noticed.
+        if carrier != nil { stream.windowByteCount = lightByteCount }
+        let route = StreamRoute(stream, of: self, on: carrier ?? self, isMeasured: shared != nil)
+        routes[ObjectIdentifier(stream)] = route
+        let request = ReplicaStreamRequest(
+            replicaID: core.nodeID, replicaEpoch: core.brokerEpoch, lane: Int32(stream.lane),
+            windowBytes: Int32(clamping: stream.windowByteCount),
+            partitionBytes: Int32(clamping: core.settings[BrokerSettings.replicaFetchMaximumBytes]))
+        route.onCarrier { route.carrier.connection(key).open(route, request, to: peer) }
     }
 
-    private func receive(_ frame: BufferSlice, on stream: ReplicaStream) {
-        let message = BufferSlice(frame.buffer, frame.range.dropFirst(MemoryLayout<Int32>.size))
+    private func sharedCarrier(for leader: Int32) -> StreamLinks? {
+        let (lanes, setting) = (siblings(), core.settings[BrokerSettings.replicaStreamSharedLanes])
+        let sharing = StreamSharing(lane: core.lane.index, of: lanes.count, setting: setting)
+        return sharing.carrier(for: leader).map { lanes[$0] }
+    }
+
+    private var lightByteCount: Int {
+        StreamSharing.lightByteCount(windowByteCount: core.replicas.settings.streamWindowByteCount)
+    }
+
+    private func close(_ stream: ReplicaStream, _ peer: PeerBroker?) {
+        guard let route = routes.removeValue(forKey: ObjectIdentifier(stream)) else { return }
+        route.onCarrier { route.connection?.remove(route, from: peer) }
+    }
+
+    func receive(_ entries: BufferSlice, on route: StreamRoute) {
+        let (stream, now) = (route.stream, core.monotonicTime)
         do {
-            core.metrics.noteReplicated(
-                receivedByteCount: try stream.receive(message, now: core.monotonicTime))
+            core.metrics.noteReplicated(receivedByteCount: try stream.receive(entries, now: now))
         } catch {
             core.logger.log(.warn, "malformed replication stream closed", [LogField("leader", stream.leader)])
-            stream.close()
+            return stream.close()
         }
-    }
-}
-
-/// A request with commands, which gets no response.
-private final class StreamReport: Exchange {
-    private let request: ReplicaStreamRequest
-    private let stream: ReplicaStream
-
-    init(_ request: ReplicaStreamRequest, of stream: ReplicaStream, milliseconds: Int64) {
-        self.request = request
-        self.stream = stream
-        super.init(.replicaStream, ReplicaStreamRequest.versions, milliseconds: milliseconds, sent: {})
+        guard route.isMeasured else { return }
+        let needsOtherConnection = traffic[stream.leader, default: StreamSharing.Traffic()].noteMessage(
+            byteCount: entries.byteCount, limit: lightByteCount, now: now)
+        // The partitions are fetched until the next streams are open.
+        if needsOtherConnection { core.replicas.closeStreams(from: stream.leader) }
     }
 
-    override func encode(into writer: inout MessageWriter, clientID: String) throws(ProtocolError) {
-        try writer.writeRequest(request, version: version, correlationID: correlationID, clientID: clientID)
+    // MARK: The connections on this lane
+
+    private func connection(_ key: StreamConnection.Key) -> StreamConnection {
+        if let known = connections[key] { return known }
+        let made = StreamConnection(key, core) { [self] isLost in
+            connections[key] = nil
+            if isLost { leaderLost(key.leader) }
+        }
+        connections[key] = made
+        return made
     }
 
-    override func fail(_ error: LinkError) { stream.close() }
+    /// The lane ends.
+    func close() {
+        for connection in connections.values { connection.close() }
+        routes = [:]
+    }
 }

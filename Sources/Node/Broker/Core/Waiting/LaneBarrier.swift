@@ -12,6 +12,15 @@ extension Lane {
         }
         return submit(body)
     }
+
+    /// Runs `body` on this lane: at once if that is `sender`, and otherwise as `submit(from:)` does.
+    /// - Returns: false if the lane has ended; then `body` will not run.
+    @inline(__always) @discardableResult
+    func perform(from sender: Lane, mayVisit: Bool = false, _ body: @escaping @Sendable () -> Void) -> Bool {
+        guard sender === self else { return submit(from: sender, mayVisit: mayVisit, body) }
+        body()
+        return true
+    }
 }
 
 /// Orders work behind what was handed to several lanes before.

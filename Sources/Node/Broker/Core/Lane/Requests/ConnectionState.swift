@@ -20,7 +20,7 @@ final class ConnectionState {
     /// What the telemetry service knows about the client.
     var clientInstance: AnyObject?
     var producer = SyncPolicy.Producer()
-    /// The leader's end of a replication stream, which ends with the connection.
+    /// The leader's end of the replication streams that end with the connection.
     var replicaFeed: (any TicketHolder)?
     /// Nil on listeners without SASL.
     let authentication: ConnectionAuthentication?

@@ -1,0 +1,108 @@
+internal import Base
+internal import KafkaProtocol
+internal import NodeLinks
+internal import Replication
+internal import SystemIO
+
+/// A follower's connection to a leader, with the replication streams of one lane or of several. It closes
+/// with its last stream, and any failure closes all of them. Only the lane of `core` uses it.
+final class StreamConnection {
+    struct Key: Hashable {
+        let leader: Int32
+        let use: PeerLinks.Use
+    }
+
+    private let key: Key
+    private let core: LaneCore
+    /// Nil once the connection is closed. The argument says whether it was lost with open streams.
+    private var ended: ((_ isLost: Bool) -> Void)?
+    private var routes: [Int32: StreamRoute] = [:]
+    private var nextStreamID: Int32
+    /// Whether the leader has accepted a stream.
+    private var isOpen = false
+
+    init(_ key: Key, _ core: LaneCore, ended: @escaping (_ isLost: Bool) -> Void) {
+        self.key = key
+        self.core = core
+        self.ended = ended
+        nextStreamID = ReplicaStreamRequest.soleStreamID + (key.use == .sharedReplicaStreams ? 1 : 0)
+    }
+
+    private var timeoutMilliseconds: Int64 { core.replicas.settings.streamTimeout.wholeMilliseconds }
+
+    // MARK: Requests
+
+    func open(_ route: StreamRoute, _ request: ReplicaStreamRequest, to peer: PeerBroker) {
+        var request = request
+        // IDs are not used again, because messages of a closed stream may still arrive.
+        (route.connection, route.streamID, request.streamID) = (self, nextStreamID, nextStreamID)
+        routes[nextStreamID] = route
+        nextStreamID &+= 1
+        core.peers.ask(request, of: peer.id, at: peer.address, key.use, milliseconds: timeoutMilliseconds) {
+            [self] result in
+            if case .failure(.disconnected) = result { return close(isLost: isOpen) }
+            guard case .success(let answer) = result else { return close() }
+            core.peers.noteRefusal(answer.body.errorCode, of: .replicaStream)
+            guard answer.body.errorCode == .none, let link = core.peers.link(to: peer.id, key.use) else {
+                return close()
+            }
+            isOpen = true
+            link.pushed = { [self] in receive($0) }
+            link.lost = { [self] _ in close(isLost: true) }
+            route.onOwner { route.stream.noteOpened(now: route.owner.core.monotonicTime) }
+        }
+    }
+
+    func send(_ request: ReplicaStreamRequest, of route: StreamRoute, to peer: PeerBroker) {
+        var request = request
+        request.streamID = route.streamID
+        let report = StreamReport(request, on: self, milliseconds: timeoutMilliseconds)
+        core.peers.send(report, to: peer.id, at: peer.address, key.use)
+    }
+
+    /// - Parameter peer: nil if the leader's address is not known any more.
+    func remove(_ route: StreamRoute, from peer: PeerBroker?) {
+        (route.connection, routes[route.streamID]) = (nil, nil)
+        guard !routes.isEmpty, let peer else { return close() }
+        let sequence = ReplicaStreamRequest.closingSequence
+        send(ReplicaStreamRequest(replicaID: core.nodeID, sequence: sequence), of: route, to: peer)
+    }
+
+    // MARK: Events of the connection
+
+    private func receive(_ frame: BufferSlice) {
+        guard let (streamID, entries) = PushHeader.split(frame) else {
+            core.logger.log(.warn, "malformed replication stream closed", [LogField("leader", key.leader)])
+            return close()
+        }
+        routes[streamID]?.deliver(entries)
+    }
+
+    func close(isLost: Bool = false) {
+        guard let ended = ended.take() else { return }
+        ended(isLost)
+        for (_, route) in exchange(&routes, with: [:]).sorted(by: { $0.key < $1.key }) {
+            route.connection = nil
+            route.onOwner { route.stream.close() }
+        }
+        core.peers.close(key.leader, key.use)
+    }
+}
+
+/// A request of a stream that gets no response.
+private final class StreamReport: Exchange {
+    private let request: ReplicaStreamRequest
+    private let carrier: StreamConnection
+
+    init(_ request: ReplicaStreamRequest, on carrier: StreamConnection, milliseconds: Int64) {
+        self.request = request
+        self.carrier = carrier
+        super.init(.replicaStream, ReplicaStreamRequest.versions, milliseconds: milliseconds, sent: {})
+    }
+
+    override func encode(into writer: inout MessageWriter, clientID: String) throws(ProtocolError) {
+        try writer.writeRequest(request, version: version, correlationID: correlationID, clientID: clientID)
+    }
+
+    override func fail(_ error: LinkError) { carrier.close() }
+}
