@@ -67,6 +67,15 @@ class Node:
         self.process.wait()
 
 
+class Made(list):
+    """The acknowledged topics. The loads rest at `limit`, or a hundred rounds would use up the cluster's partitions."""
+
+    limit = 500
+
+    def allow(self, count):
+        self.limit = max(self.limit, len(self) + count)
+
+
 class Load(threading.Thread):
     """Makes topics through one node; notes in `made` which were acknowledged, and when they were asked for."""
 
@@ -77,6 +86,9 @@ class Load(threading.Thread):
 
     def run(self):
         while not self.ending.is_set():
+            if len(self.made) >= self.made.limit:
+                time.sleep(0.02)
+                continue
             self.count += 1
             name = f"topic-{self.node.number}-{self.count}"
             began = time.monotonic()
@@ -113,11 +125,15 @@ def round_of(nodes, made, how, say):
     wait_for("all nodes", lambda: all(all_online(node, nodes) for node in nodes))
     old = wait_for("a leader", lambda: leader(nodes))
     victim, others = nodes[old - 1], [node for node in nodes if node.number != old]
+    count = len(made)
+    made.allow(20)
+    wait_for("topics before the fault", lambda: len(made) > count + 3)
     began = time.monotonic()
     if how == "kill":
         victim.kill()
     else:
         victim.process.send_signal(signal.SIGSTOP)
+    made.allow(20)
     after = wait_for("a topic after the leader", lambda: [at for asked, at, _ in made if asked > began])
     new = wait_for("another leader", lambda: leader(others))
     assert new != old, f"node {old} leads after it was taken away"
@@ -161,7 +177,7 @@ def main():
         if port not in ports:
             ports.append(port)
     nodes = [Node(arguments.program, arguments.directory, n + 1, ports) for n in range(arguments.voters)]
-    made, ending = [], threading.Event()
+    made, ending = Made(), threading.Event()
     loads = [Load(node, made, ending) for node in nodes]
     try:
         began = time.monotonic()
@@ -173,6 +189,7 @@ def main():
             load.start()
         wait_for("the first topics", lambda: len(made) > 3)
         times = [round_of(nodes, made, "kill" if n % 2 == 0 else "pause", say) for n in range(arguments.rounds)]
+        made.allow(500)
         if arguments.voters >= 5:
             lost = {wait_for("a leader", lambda: leader(nodes))}
             lost.add(next(node.number for node in nodes if node.number not in lost))
@@ -180,6 +197,7 @@ def main():
                 nodes[number - 1].kill()
             nodes = [node for node in nodes if node.number not in lost]
             count = len(made)
+            made.allow(20)
             wait_for("topics without two of five", lambda: len(made) > count + 3)
             say(f"goes on without nodes {sorted(lost)}")
         guest = Node.joining(
