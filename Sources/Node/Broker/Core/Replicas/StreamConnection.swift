@@ -72,10 +72,14 @@ final class StreamConnection {
 
     private func receive(_ frame: BufferSlice) {
         guard let (streamID, entries) = PushHeader.split(frame) else {
-            core.logger.log(.warn, "malformed replication stream closed", [LogField("leader", key.leader)])
+            Self.logMalformedMessage(from: key.leader, core)
             return close()
         }
         routes[streamID]?.deliver(entries)
+    }
+
+    static func logMalformedMessage(from leader: Int32, _ core: LaneCore) {
+        core.logger.log(.warn, "malformed replication stream closed", [LogField("leader", leader)])
     }
 
     func close(isLost: Bool = false) {

@@ -75,7 +75,7 @@ final class StreamLinks: @unchecked Sendable {
         do {
             core.metrics.noteReplicated(receivedByteCount: try stream.receive(entries, now: now))
         } catch {
-            core.logger.log(.warn, "malformed replication stream closed", [LogField("leader", stream.leader)])
+            StreamConnection.logMalformedMessage(from: stream.leader, core)
             return stream.close()
         }
         guard route.isMeasured else { return }

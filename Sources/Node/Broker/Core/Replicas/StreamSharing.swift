@@ -53,7 +53,7 @@ struct StreamSharing {
                 (start, byteCount) = (now, 0)
             }
             byteCount += size
-            if byteCount > limit, !isHeavy { isHeavy = true }
+            if byteCount > limit { isHeavy = true }
             return isHeavy != wasHeavy
         }
     }
