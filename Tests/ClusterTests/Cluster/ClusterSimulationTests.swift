@@ -102,6 +102,23 @@ struct ClusterSimulationTests {
         #expect((connectionCount > 2) == isHeavy, "\(connectionCount) for \(feedCount) streams")
     }
 
+    @Test("an idle follower meets a deadline that lies between two nanoseconds")
+    func fractionalDeadlines() throws {
+        let simulation = try ClusterSimulation(seed: 2, faults: [], serverCount: 3, laneCount: 3)
+        for server in simulation.servers { server.dataPathSettings = [:] }
+        // Streams are checked after a third of this time.
+        simulation.settingChanges["replica.socket.timeout.ms"] = "500"
+        var longestDelay: Duration?
+        simulation.plantInNode = { node in
+            for core in node.lanes.all.map(\.core) {
+                guard let deadline = core.replicas.nextEffectTime else { continue }
+                longestDelay = max(longestDelay ?? .zero, core.monotonicTime - deadline)
+            }
+        }
+        #expect(simulation.run(faultMilliseconds: 1500) == nil)
+        #expect(try #require(longestDelay) < .milliseconds(5))
+    }
+
     @Test("a seed runs in the same way again")
     func replay() throws {
         #expect(dmq_hashing_is_stable() != 0)

@@ -103,6 +103,9 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     func timerFired(_ tag: UInt64) {
         if tag == Self.retryTag { retry = nil } else { timer = nil }
         core.replicas.tick(now: now)
+        // The deadline may still lie ahead, if only by a fraction of a nanosecond, and `endTurn` sets no
+        // timer without effects.
+        if !core.replicas.hasEffects { scheduleRetry() }
         if timer == nil && core.replicas.needsTicks { scheduleTick() }
     }
 
