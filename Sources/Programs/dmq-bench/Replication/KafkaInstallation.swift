@@ -41,9 +41,9 @@ struct KafkaInstallation: Equatable {
     }
 
     /// The scripts end with `exec`, so the child is the JVM. Nothing reads its output, and its log files go
-    /// with the benchmark's directory.
+    /// with the benchmark's directory. Without `KAFKA_JMX_OPTS` they would open a JMX port on all interfaces.
     private func command(_ name: String, _ arguments: [String], _ dataPath: String) -> [String] {
-        ["/bin/sh", "-c", #"export LOG_DIR="$0"; exec "$@" >/dev/null"#, "\(dataPath).logs", script(name)]
-            + arguments
+        let line = #"export LOG_DIR="$0" KAFKA_JMX_OPTS="${KAFKA_JMX_OPTS:- }"; exec "$@" >/dev/null"#
+        return ["/bin/sh", "-c", line, "\(dataPath).logs", script(name)] + arguments
     }
 }
