@@ -389,6 +389,20 @@ struct ReplicaFetcherTests {
         #expect(try follower.poll().partitions.count == 1)
     }
 
+    @Test("a pause of all partitions leaves no session behind on the leader")
+    func replacedSession() throws {
+        let follower = try FollowerFixture()
+        _ = try follower.follow()
+        follower.answer(try follower.poll(), .failed(.offsetOutOfRange), logStart: -1)
+        #expect(follower.requests().isEmpty)
+        follower.now = .seconds(1)
+        let poll = try follower.poll()
+        #expect(poll.sessionID == 7 && poll.sessionEpoch == 0 && poll.partitions.count == 1)
+        follower.fixture.manager.fail(poll, now: follower.now)
+        follower.now = .seconds(2)
+        #expect(try follower.poll().sessionID == 0)
+    }
+
     @Test("an answer of the leader before the last election is not taken")
     func stale() throws {
         let follower = try FollowerFixture()

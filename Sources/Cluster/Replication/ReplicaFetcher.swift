@@ -224,7 +224,7 @@ final class ReplicaFetcher {
         if replicas.count == delayed.count + streams.partitionCount {
             // The leader forgets a session that is not used. One for streamed partitions is kept, or each
             // return from a stream would leave another behind.
-            if replicas.count == delayed.count { endSession() }
+            if replicas.count == delayed.count { endSession(isReplaced: !replicas.isEmpty) }
             return nil
         }
         var partitions: [ReplicaFetchPartition] = []
@@ -285,8 +285,10 @@ final class ReplicaFetcher {
         replica.fetcher === self && replica.fetchState.retryTime == nil && replica.stream == nil
     }
 
-    private func endSession() {
-        session = Session()
+    /// - Parameter isReplaced: the next poll names the session, so that the leader removes it. A poll on a
+    ///   new connection must name none, or the connection would not move to the lane of its partitions.
+    private func endSession(isReplaced: Bool = false) {
+        session = Session(id: isReplaced ? session.id : 0)
         forgotten = []
         for replica in replicas.values { replica.fetchState.session = nil }
     }
