@@ -1,6 +1,8 @@
 import Base
+import ClusterMetadata
 import KafkaProtocol
 import RecordFormat
+import Security
 import SimulationKit
 import SystemIO
 import Testing
@@ -275,6 +277,26 @@ struct QuotaTests {
         // Never for longer than a window.
         #expect(pauses.allSatisfy { $0 <= 1000 })
         #expect(try admin.ask(MetadataRequest(topics: []), version: 9).throttleTimeMilliseconds == 0)
+    }
+
+    @Test(
+        "A request quota pauses no node, but a client that only has a node's name", arguments: [true, false])
+    func requestsOfNodes(isNode: Bool) throws {
+        let clock = TickingClock(nanoseconds: 100_000)
+        let node = try TestNode(TestNode.authorizer(), timeSource: clock)
+        let cluster = AccessControlEntry.Pattern(.cluster, ResourceType.clusterName)
+        node.allow([
+            AccessControlEntry(
+                .everyone, from: HostPattern("127.0.0.1"), isNode ? nil : .alterConfigurations, on: cluster)
+        ])
+        let entry = try alter(try node.client(), [("client-id", nil)], [("request_percentage", 0.01)])
+        try #require(entry.errorCode == .none)
+        let peer = try node.client()
+        peer.clientID = "dmq-node-2"
+        let isPaused = try (0..<200).contains { _ in
+            try peer.ask(MetadataRequest(topics: []), version: 9).throttleTimeMilliseconds > 0
+        }
+        #expect(isPaused != isNode)
     }
 
     @Test("Without quotas nothing is counted")

@@ -154,7 +154,9 @@ final class RequestContext: @unchecked Sendable {
     }
 
     private func pauseForQuota() -> Int64 {
-        max(producePause, broker.quotas.pause(caller, now: core.lane.now))
+        let pause = broker.quotas.pause(caller, now: core.lane.now)
+        // Pausing another node would hold up elections, heartbeats or replication for all clients.
+        return pause > producePause && !isFromNode ? pause : producePause
     }
 
     private func send(_ body: some ResponseMessage) {
