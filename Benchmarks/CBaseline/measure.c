@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "CBaseline.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +35,15 @@ uint64_t dmq_nanoseconds(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+}
+
+void dmq_pin_file(const char *path) {
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0) return;
+    size_t byteCount = (size_t)lseek(file, 0, SEEK_END);
+    void *memory = mmap(NULL, byteCount, PROT_READ, MAP_SHARED, file, 0);
+    if (memory != MAP_FAILED && mlock(memory, byteCount) != 0) munmap(memory, byteCount);
+    close(file);
 }
 
 int dmq_touch_memory(size_t byteCount) {

@@ -33,6 +33,10 @@ uint64_t dmq_nanoseconds(void);
 /// before anything is timed: a virtual machine's first touch of a page is slow.
 int dmq_touch_memory(size_t byteCount);
 
+/// Keeps a file in the page cache until this process ends. Does nothing if the process may not lock so much
+/// memory.
+void dmq_pin_file(const char *path);
+
 /// Bytes of memory that can be had without swapping (MemAvailable).
 uint64_t dmq_available_memory(void);
 

@@ -53,6 +53,18 @@ final class ProfiledServer {
         ])
     }
 
+    /// Keeps a topic's records in the page cache. Some kernels evict idle pages within seconds, and after one
+    /// load from the disk the server verifies the rest of that segment.
+    func pinRecords(of topic: String, partitionCount: Int) throws {
+        for partition in 0..<partitionCount {
+            let folder = "\(path)/data/\(topic)-\(partition)"
+            for entry in try PosixFileSystem().contents(ofDirectory: folder)
+            where entry.name.hasSuffix(".log") {
+                dmq_pin_file("\(folder)/\(entry.name)")
+            }
+        }
+    }
+
     /// What the server did since this was called last.
     func takeProfile() throws -> CallProfile {
         // It reports what it does on the standard error.

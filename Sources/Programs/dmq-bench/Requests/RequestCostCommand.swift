@@ -52,6 +52,7 @@ struct RequestCostCommand {
                 let isCheapest = shape.recordCount == 1 && partitionCount == 1
                 let count = requestCount * (isCheapest ? Self.cheapestFactor : 1)
                 for (name, request) in kinds {
+                    try server.pinRecords(of: topic, partitionCount: partitionCount)
                     let cost = try measure(server, count: count, request)
                     show(name, shape.name, partitionCount, cost, of: count, &table)
                 }
