@@ -8,7 +8,7 @@ from .pages import cell, number, table
 
 _BULK = "--total-bytes 512MiB --touch-bytes 3GiB"
 _SHORT = "--duration 2s --touch-bytes 0"
-_AT_RATE = "--pace rate --touch-bytes 3GiB"
+_AT_RATE = "--pace rate --duration 20s --touch-bytes 3GiB"
 _UNLIMITED = "--pace unlimited --duration 10s"
 _HUNDRED = "broker keyed --partitions 100"
 _SYNCED = f"broker produce --durability synced --in-flight 64 {_BULK}"
@@ -131,8 +131,7 @@ def _keyed_cloud(measured: Measurements) -> str:
 def _kafka(measured: Measurements) -> str:
     rows = []
     for (nodes, pace), (load, metrics) in _HEADLINE_LOADS.items():
-        duration = " --duration 20s" if pace == _AT_RATE else ""
-        run = measured.beside_kafka(f"{_HUNDRED} --nodes {nodes} {pace}{duration}")
+        run = measured.beside_kafka(f"{_HUNDRED} --nodes {nodes} {pace}")
         for index, metric in enumerate(metrics):
             figure = run.figure(*metric)
             others = figure.references
