@@ -164,7 +164,6 @@ struct SettingValuesTests {
             ("node.id=1\nbroker.id=2", "node.id is 1 and broker.id 2"),
             ("broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms (2000) must be below"),
             ("group.min.session.timeout.ms=9\ngroup.max.session.timeout.ms=8", "(9) is above"),
-            ("queued.max.request.bytes=2000000", "socket.request.max.bytes (104857600) is above"),
             ("log.cleaner.max.compaction.lag.ms=5\nlog.cleaner.min.compaction.lag.ms=6", "(6) is above"),
         ])
     func conflicts(file: String, text: String) throws {

@@ -8,7 +8,7 @@ import Testing
 enum NetworkKind: String, CaseIterable {
     case epoll, ring, smallRing, reluctantRing
 
-    func make(_ pool: BufferPool = BufferPool(limitByteCount: 16 << 20)) throws -> any NetworkBackend {
+    func make(_ pool: BufferShare = BufferShare(limitByteCount: 16 << 20)) throws -> any NetworkBackend {
         switch self {
         case .epoll: return try NetworkBackends.make(.epoll, pool: pool, log: .silent)
         case .ring: return try NetworkBackends.make(.ioUring, pool: pool, log: .silent)
@@ -84,8 +84,6 @@ private final class Channel: ChannelHandler {
         isAsking = false
         self.error = error
     }
-
-    func channelStarved() { Issue.record("the pool has memory") }
 
     func channelReadable() {
         #expect(!isRemoved)
@@ -338,7 +336,7 @@ struct NetworkBackendTests {
         let poller = try RingPoller(entries: 8, completionEntries: 8) { (ring, nanoseconds) throws(IOError) in
             isRefusing.withLock { $0 } ? false : try ring.submitAndWait(nanoseconds: nanoseconds)
         }
-        let backend = ReadinessNetwork(poller, pool: BufferPool(limitByteCount: 1 << 20))
+        let backend = ReadinessNetwork(poller, pool: BufferShare(limitByteCount: 1 << 20))
         let listener = try Socket.listen()
         var clients: [Socket] = []
         var removed: Set<Int32> = []

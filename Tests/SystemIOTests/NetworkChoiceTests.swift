@@ -11,7 +11,7 @@ struct NetworkChoiceTests {
         func write(level: LogLevel, line: String) { lines.withLock { $0.append(line) } }
     }
 
-    let pool = BufferPool(limitByteCount: 1 << 20)
+    let pool = BufferShare(limitByteCount: 1 << 20)
 
     @Test("io_uring is taken when the kernel has it, epoll when the setting says so")
     func choices() throws {

@@ -84,8 +84,22 @@ struct ProcessTests {
             ("", "", [:], nil), ("x\n0::", "a - cgroup2", [:], nil),
         ] as [(String, String, [String: String], Int?)])
     func quota(groups: String, mounts: String, files: [String: String], coreCount: Int?) {
-        let found = CPUQuota.strictest(groups: groups, mounts: mounts) { files[$0] ?? "" }
+        let found = CPUQuota.strictest(of: ControlGroups(groups: groups, mounts: mounts) { files[$0] ?? "" })
         #expect(found?.coreCount == coreCount)
+    }
+
+    @Test("The strictest limit on memory is found in both versions of control groups")
+    func memoryLimit() {
+        func limit(_ groups: String, _ files: [String: String]) -> Int? {
+            let mounts =
+                "30 23 0:26 / /two rw - cgroup2 cgroup2 rw\n40 32 0:33 /x /one ro - cgroup cgroup rw,memory"
+            return ControlGroups(groups: groups, mounts: mounts) { files[$0] ?? "" }.memoryByteCount
+        }
+        #expect(limit("0::/a", ["/two/a/memory.max": "max\n"]) == nil)
+        #expect(limit("0::/a/b", ["/two/a/b/memory.max": "900\n", "/two/a/memory.max": "800\n"]) == 800)
+        #expect(limit("0::/", ["/two/memory.max": "900\n", "/two/memory.high": "700\n"]) == 700)
+        #expect(limit("4:memory:/x", ["/one/memory.limit_in_bytes": "600\n"]) == 600)
+        #expect((1 << 28...Int(ProcessInfo.processInfo.physicalMemory)).contains(Machine.memoryByteCount))
     }
 
     @Test("The kernel says how many mappings a process may have")

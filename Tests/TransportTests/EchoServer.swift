@@ -44,7 +44,7 @@ final class HandTurnedServer {
         _ backend: NetworkChoice, settings: TransportSettings = TransportSettings(),
         limits: ConnectionLimits.Settings = ConnectionLimits.Settings(),
         http: (any HTTPHandler)? = nil, tls: TLSKeys? = nil, requestMemory: Int = 64 << 20,
-        responseMemory: Int = 64 << 20, laneCount: Int = 1,
+        responseMemory: Int = 64 << 20, socketMemory: Int = .max, laneCount: Int = 1,
         _ handler: ScriptedHandler = ScriptedHandler()
     ) throws {
         self.handler = handler
@@ -52,8 +52,8 @@ final class HandTurnedServer {
         laneSettings.backend = backend
         laneSettings.requestMemoryByteCount = requestMemory
         laneSettings.responseMemoryByteCount = responseMemory
-        let group = try LaneGroup(
-            laneSettings, longestFrame: settings.maximumFrameByteCount, timeSource: clock, log: sink.logger())
+        laneSettings.socketMemoryByteCount = socketMemory
+        let group = try LaneGroup(laneSettings, timeSource: clock, log: sink.logger())
         lanes = Array(group.lanes)
         let configuration = ListenerConfiguration(
             name: "TEST", address: SocketAddress(.ipv4Loopback, port: 0), settings: settings, http: http,

@@ -9,7 +9,7 @@ import Testing
 struct LaneTests {
     func lane(_ backend: NetworkChoice, _ clock: any TimeSource = SimulatedClock()) throws -> Lane {
         try Lane(
-            index: 0, backend: backend, requestMemory: BufferPool(limitByteCount: 16 << 20),
+            index: 0, backend: backend, requestMemory: FrameMemory(limitByteCount: 16 << 20),
             responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: clock, log: .silent)
     }
 

@@ -10,7 +10,7 @@ import Testing
 struct VisitingTests {
     func lane(_ backend: NetworkChoice) throws -> Lane {
         try Lane(
-            index: 0, backend: backend, requestMemory: BufferPool(limitByteCount: 16 << 20),
+            index: 0, backend: backend, requestMemory: FrameMemory(limitByteCount: 16 << 20),
             responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: SystemClock(), log: .silent)
     }
 

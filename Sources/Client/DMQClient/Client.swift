@@ -32,7 +32,10 @@ public final class Client: @unchecked Sendable {
         self.configuration = configuration
         do throws(IOError) {
             let clock = SystemClock()
-            lanes = try LaneGroup(LaneSettings(laneCount: 1), timeSource: clock, log: configuration.log)
+            var settings = LaneSettings(laneCount: 1)
+            // Fetched records keep their responses in memory. This allows 288 MiB of large ones.
+            settings.requestMemoryByteCount = 2 << 30
+            lanes = try LaneGroup(settings, timeSource: clock, log: configuration.log)
             core = ClientCore(
                 configuration, bootstrap: endpoints, lanes.lanes[0], seed: SystemRandom.seed())
             try lanes.start()

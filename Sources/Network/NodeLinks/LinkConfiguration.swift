@@ -6,6 +6,8 @@ public import SystemIO
 public struct LinkConfiguration: Sendable {
     /// The client ID in request headers, which quotas and broker logs refer to.
     public var clientID: String
+    /// Responses to mirrors have their own share of memory.
+    public var isForMirror = false
     /// Time-out of a connection attempt, ApiVersions included.
     public var connectMilliseconds: Int64 = 10_000
     /// Time-out of ApiVersions, the first request of every connection.

@@ -251,9 +251,12 @@ public final class NodeLink: RPCChannelDelegate {
     }
 
     private func connect(to socketAddress: SocketAddress) {
+        var settings = RPCChannel.defaultSettings
+        if configuration.isForMirror { settings.peerKind = .mirror }
         do {
             channel = try RPCChannel(
-                to: socketAddress, on: lane, connectMilliseconds: configuration.connectMilliseconds,
+                to: socketAddress, on: lane, settings: settings,
+                connectMilliseconds: configuration.connectMilliseconds,
                 security: configuration.tls.map {
                     ConnectionSecurity($0.current, hostName: address.host)
                 }, delegate: self)

@@ -48,26 +48,17 @@ extension Connection {
         receiveHTTP()
     }
 
-    /// Called when memory for requests was freed while this connection was waiting for a receive buffer.
-    /// Schedules another attempt to allocate the buffer.
-    func memoryReturned() {
-        isStarving = false
-        if isResumeNoted || phase == .closed { return }
-        isResumeNoted = true
-        lane.noteResumable(self)
-    }
-
     /// Dispatches the frames that were already received, then starts the next receive.
     func advance() {
         while phase == .open && !isStarving && !isHeldBack {
-            switch frames.next(on: lane) {
+            switch frames.next() {
             case .frame(let frame):
                 timeOuts.endFrame()
                 lane.counters.requests.add(1)
                 owner?.frameArrived(frame, self)
                 continue
             case .needsBytes: break
-            case .needsMemory(let byteCount): starve(byteCount)
+            case .needsMemory(let byteCount): beginFrame(byteCount: byteCount)
             case .badLength(let length): refuseLength(length)
             }
             break
@@ -79,9 +70,28 @@ extension Connection {
         if timeOuts.beginFrame(now: lane.now) { lane.sweep(by: deadline) }
     }
 
-    private func starve(_ byteCount: Int) {
-        isStarving = true
-        lane.noteStarving(self, byteCount)
+    /// Gives an incomplete frame its buffer, or stops reading until it is the frame's turn to get one.
+    private func beginFrame(byteCount: Int) {
+        let shares = lane.requestMemory[peerKind]
+        if let buffer = shares.acquire(byteCount: byteCount) {
+            noteActivity()
+            return frames.beginFrame(byteCount: byteCount, in: buffer)
+        }
+        let share = shares.share(for: byteCount)
+        let ticket = share.wait(forByteCount: byteCount) { [weak self] buffer in
+            guard let self else { return }
+            _ = lane.submit { self.endStarving(byteCount: byteCount, buffer) }
+        }
+        memoryWait = (share, ticket)
+    }
+
+    private func endStarving(byteCount: Int, _ buffer: IOBuffer) {
+        memoryWait = nil
+        noteActivity()
+        // A connection that a quota has paused meanwhile would keep the buffer for the whole pause.
+        guard phase == .open, !isHeldBack else { return }
+        frames.beginFrame(byteCount: byteCount, in: buffer)
+        noteResumable()
     }
 
     private func refuseLength(_ length: Int32) {
@@ -110,6 +120,7 @@ extension Connection {
             // Stop the time-out for receiving the frame: this node has stopped reading, so the delay is not
             // the peer's fault.
             timeOuts.endFrame()
+            frames.leaveSharedBuffer(for: lane.requestMemory.readAhead)
             return
         }
         if frames.decoder.isWithinFrame { noteFrameBegun() }
@@ -121,7 +132,9 @@ extension Connection: ChannelHandler {
     public func channelReceived(ownByteCount: Int, shared: BufferSlice?) {
         isReceiving = false
         noteActivity()
-        lane.counters.bytesIn.add(ownByteCount + (shared?.byteCount ?? 0))
+        let byteCount = ownByteCount + (shared?.byteCount ?? 0)
+        lane.counters.bytesIn.add(byteCount)
+        if receiveBuffer.isDue(after: byteCount) { checkReceiveBuffer() }
         if phase == .http {
             guard let shared else { return }
             if let relay { relay.forwardBytes(shared) } else { takeHTTP(shared) }
@@ -129,11 +142,6 @@ extension Connection: ChannelHandler {
         }
         frames.noteReceived(ownByteCount: ownByteCount, shared: shared)
         advance()
-    }
-
-    public func channelStarved() {
-        isReceiving = false
-        starve(FrameReader.packedByteCount)
     }
 
     public func channelEnded(_ error: Errno?) {

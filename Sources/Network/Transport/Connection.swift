@@ -56,13 +56,17 @@ public final class Connection: @unchecked Sendable {
     var phase: Phase
     private var channel: ChannelID?
     var tableIndex = -1
+    public internal(set) var peerKind: PeerKind
 
     // The state for receiving, which Connection+Receiving.swift uses.
     var frames: FrameReader
     var isReceiving = false
     /// Whether the event loop has already been asked to resume reading from this connection.
     var isResumeNoted = false
-    var isStarving = false
+    /// The place of the next frame in the queue for memory.
+    var memoryWait: (share: BufferShare, ticket: Int)?
+    var isStarving: Bool { memoryWait != nil }
+    var receiveBuffer = ReceiveBuffer()
     var pause: (timer: TimerID, deadline: UInt64)?
     var isDraining = false
     var http = HTTPHead()
@@ -91,6 +95,7 @@ public final class Connection: @unchecked Sendable {
         self.owner = owner
         settings = owner.settings
         readsOnlyWhatCanBeAnswered = owner.readsOnlyWhatCanBeAnswered
+        peerKind = settings.peerKind
         phase = isConnecting ? .connecting : .opening
         frames = FrameReader(FrameDecoder(maximumByteCount: owner.settings.maximumFrameByteCount))
         timeOuts = ConnectionTimeOuts(now: lane.now, isConnecting: isConnecting)
@@ -103,6 +108,7 @@ public final class Connection: @unchecked Sendable {
         session = moved.session
         frames = FrameReader(moved.decoder)
         context = moved.context
+        peerKind = moved.peerKind
     }
 
     /// The local address of the socket; nil once the connection is closed.
@@ -158,9 +164,10 @@ public final class Connection: @unchecked Sendable {
         guard phase == .open, responses.count == 1, outQueue.isEmpty, frames.isEmpty, !isReceiving,
             pause == nil, !isDraining, let socket
         else { return nil }
+        releaseReceiveBuffer()
         let moved = MovedConnection(
             socket: socket, security: security, session: session, decoder: frames.decoder,
-            context: context.take())
+            context: context.take(), peerKind: peerKind)
         session = nil
         owner = nil
         close(.requested("moved to another lane"))
@@ -175,6 +182,8 @@ public final class Connection: @unchecked Sendable {
         phase = .closed
         if let channel { lane.backend.remove(channel) }
         if let pause { lane.cancel(pause.timer) }
+        if let wait = memoryWait.take() { wait.share.cancel(wait.ticket) }
+        releaseReceiveBuffer()
         session?.finishSending()
         relay?.end()
         relay = nil
@@ -216,7 +225,20 @@ public final class Connection: @unchecked Sendable {
     }
 
     private var isIdle: Bool { responses.count == 0 && outQueue.isEmpty }
-    private var frameDeadline: UInt64 { timeOuts.frameDeadline(byteCount: frames.awaitedByteCount, settings) }
+    private var frameDeadline: UInt64 {
+        min(timeOuts.frameDeadline(byteCount: frames.awaitedByteCount, settings), abandonDeadline)
+    }
+
+    /// A client that falls silent within a frame loses the frame's buffer early if others wait for memory.
+    private var abandonDeadline: UInt64 {
+        guard peerKind == .client, timeOuts.awaitsFrame, frames.awaitedByteCount > 0 else { return .max }
+        let deadline = timeOuts.idleDeadline(milliseconds: Self.abandonMilliseconds)
+        if deadline > lane.now || lane.requestMemory[.client].hasWaiters { return deadline }
+        return lane.nextMoment(everyMilliseconds: Self.abandonMilliseconds)
+    }
+
+    /// TCP has time for three retransmissions.
+    private static let abandonMilliseconds: Int64 = 3_000
 
     /// Whether this connection has reached its memory limit, counting unsent responses and long-running
     /// requests such as waiting fetches.
@@ -242,6 +264,10 @@ public final class Connection: @unchecked Sendable {
         if frameDeadline <= lane.now { return refuse(.frameTooSlow, .frameTooSlow) }
         if timeOuts.stallDeadline(settings) <= lane.now { return refuse(.stalled, .stalled) }
         if hoardDeadline <= lane.now { return refuse(.memoryShort, .memoryShort) }
+        // Other lanes may have freed the memory whose lack had made the deadline pass.
+        guard isIdle, timeOuts.idleDeadline(milliseconds: settings.idleMilliseconds) <= lane.now else {
+            return
+        }
         lane.counters.countRefusal(.idle)
         close(.idle)
     }

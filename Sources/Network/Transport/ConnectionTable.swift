@@ -40,6 +40,8 @@ extension Lane {
     func add(_ connection: Connection) {
         connections.add(connection)
         counters.connections.add(1)
+        adaptSocketAllowance()
+        if connection.peerKind == .client { connection.applySocketAllowance() }
         sweep(by: connection.deadline)
         if isDraining { _ = submit { connection.drain() } }
     }
@@ -47,6 +49,7 @@ extension Lane {
     func remove(_ connection: Connection) {
         connections.remove(connection)
         counters.connections.add(-1)
+        adaptSocketAllowance()
         if connections.count == 0 { drained.take()?() }
     }
 

@@ -5,6 +5,7 @@ struct FrameReader: ~Copyable {
     enum Step {
         case frame(BufferSlice)
         case needsBytes
+        /// A frame is incomplete, and needs `beginFrame`.
         case needsMemory(byteCount: Int)
         case badLength(Int32)
     }
@@ -15,6 +16,8 @@ struct FrameReader: ~Copyable {
     private var partialByteCount = 0
     /// Bytes that were received but not yet decoded into frames.
     private var unread: BufferSlice?
+    /// Whether `unread` has left the lane's shared buffer.
+    private var isUnreadCopied = false
     /// The size of the last frame, used to predict the size of the next.
     private var lastFrameByteCount = 0
 
@@ -58,12 +61,12 @@ struct FrameReader: ~Copyable {
     mutating func noteReceived(ownByteCount: Int, shared: BufferSlice?) {
         partialByteCount += ownByteCount
         unread = shared
+        isUnreadCopied = false
     }
 
-    /// Takes the next complete frame. An incomplete frame is copied to a new buffer from the lane's request
-    /// memory, into which its remaining bytes will be received.
+    /// Takes the next complete frame.
     @inline(__always)
-    mutating func next(on lane: Lane) -> Step {
+    mutating func next() -> Step {
         if let frame = partial {
             guard partialByteCount == frame.byteCount else { return .needsBytes }
             partial = nil
@@ -71,7 +74,9 @@ struct FrameReader: ~Copyable {
             decoder.finishFrame()
             return .frame(frame)
         }
-        guard let slice = unread.take() else { return .needsBytes }
+        guard let slice = unread.take() else {
+            return decoder.frameByteCount.map { .needsMemory(byteCount: $0) } ?? .needsBytes
+        }
         var position = slice.range.lowerBound
         let end = slice.range.upperBound
         let step = decoder.next(slice.buffer, &position, end: end)
@@ -82,16 +87,25 @@ struct FrameReader: ~Copyable {
         case .frame(let range):
             lastFrameByteCount = range.count
             return .frame(BufferSlice(slice.buffer, range))
-        case .partial(_, let byteCount):
-            guard let own = lane.requestMemory.acquire(byteCount: byteCount) else {
-                return .needsMemory(byteCount: byteCount)
-            }
-            if let start = unread.take() { own.copy(start, to: 0) }
-            partial = BufferSlice(own, 0..<byteCount)
-            partialByteCount = end - position
-            lastFrameByteCount = byteCount
-            return .needsBytes
+        case .partial(_, let byteCount): return .needsMemory(byteCount: byteCount)
         }
+    }
+
+    /// Moves the start of an incomplete frame to `buffer`, into which its remaining bytes will be received.
+    mutating func beginFrame(byteCount: Int, in buffer: IOBuffer) {
+        partialByteCount = unread?.byteCount ?? 0
+        if let start = unread.take() { buffer.copy(start, to: 0) }
+        partial = BufferSlice(buffer, 0..<byteCount)
+        lastFrameByteCount = byteCount
+    }
+
+    /// Copies the unread bytes to a buffer of their size, so that they do not keep a shared buffer in use.
+    mutating func leaveSharedBuffer(for memory: BufferShare) {
+        guard !isUnreadCopied, let slice = unread else { return }
+        let own = memory.takeAlways(byteCount: slice.byteCount)
+        own.copy(slice, to: 0)
+        unread = BufferSlice(own, 0..<slice.byteCount)
+        isUnreadCopied = true
     }
 
     mutating func releaseBuffers() { (unread, partial) = (nil, nil) }

@@ -19,7 +19,6 @@ final class HTTPRelay: ChannelHandler {
 
     static let readByteCount = 64 << 10
     private static let waitingByteCount = 256 << 10
-    private static let retryMilliseconds: Int64 = 10
 
     /// Registers the relay with the lane's network back end.
     /// - Parameter inner: the relay's end of the socket pair; the HTTP server has the other end.
@@ -88,11 +87,6 @@ final class HTTPRelay: ChannelHandler {
         isReading = false
         if let shared { connection?.enqueueRaw(shared) }
         read()
-    }
-
-    func channelStarved() {
-        isReading = false
-        lane.schedule(afterMilliseconds: Self.retryMilliseconds) { [weak self] in self?.read() }
     }
 
     func channelReadable() {}

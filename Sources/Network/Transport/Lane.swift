@@ -22,8 +22,9 @@ public final class Lane: @unchecked Sendable {
     /// type (`ResponseTicket.kind`). The time counts as 0 if both happen in the same iteration of the loop.
     public internal(set) var sendTimes = HistogramTable(
         rowCount: Int(UInt8.max) + 1, bounds: HistogramTable.durations)
-    /// The buffer pool for received requests, shared by all lanes of the `LaneGroup`.
-    public let requestMemory: BufferPool
+    /// The memory for received frames and for responses, shared by all lanes of the `LaneGroup`.
+    public let requestMemory: FrameMemory
+    public let responseMemory: BufferPool
     /// Called at the end of every turn of the event loop, before queued output is sent. Flush work that was
     /// batched during the turn here.
     public var turnEnded: () -> Void = {}
@@ -75,13 +76,12 @@ public final class Lane: @unchecked Sendable {
     /// The sleeping lanes to which this lane has submitted work. This lane must still wake each of them, or
     /// run that work itself.
     var sleepers = ContiguousArray<Lane>()
-    /// Connections that wait for request memory, in order of arrival.
-    private var starving = Backlog<Connection>()
     /// Accepted connections whose TLS handshakes can go on. A step takes up to milliseconds, so a turn runs
     /// few: a thousand clients that connect at once would otherwise hold up requests and heartbeats.
     var handshakes = Backlog<Connection>()
     private static let handshakeStepsPerTurn = 8
     var connections = ConnectionTable()
+    var socketAllowance: SocketAllowance
     var arena: OutboundArena
     /// The list of buffers for the next send system call. It is kept between calls to avoid allocations.
     var scratch = ContiguousArray<BufferSlice>()
@@ -116,21 +116,25 @@ public final class Lane: @unchecked Sendable {
 
     /// Creates a lane. It does nothing until a thread calls `run` or `turn`.
     /// - Parameters:
-    ///   - requestMemory: the pool that bounds the memory of received requests.
     ///   - responseMemory: the pool for small responses.
+    ///   - socketMemoryByteCount: what may wait in the sockets of this lane's clients.
     ///   - logsBackend: whether to log which network back end was chosen.
     /// - Throws: if the kernel refuses the back end or a file descriptor.
     public init(
-        index: Int, backend choice: NetworkChoice, requestMemory: BufferPool, responseMemory: BufferPool,
+        index: Int, backend choice: NetworkChoice, requestMemory: FrameMemory, responseMemory: BufferPool,
+        socketMemoryByteCount: Int = .max,
         timeSource: any TimeSource, log: Logger, logsBackend: Bool = true
     ) throws(IOError) {
         self.index = index
         self.timeSource = timeSource
         self.log = log
         self.requestMemory = requestMemory
+        self.responseMemory = responseMemory
+        socketAllowance = SocketAllowance(budgetByteCount: socketMemoryByteCount)
         arena = OutboundArena(pool: responseMemory)
         refusals = BoundedLog(log)
-        backend = try NetworkBackends.make(choice, pool: requestMemory, log: logsBackend ? log : .silent)
+        backend = try NetworkBackends.make(
+            choice, pool: requestMemory.readAhead, log: logsBackend ? log : .silent)
         wake = try EventDescriptor()
         scratch.reserveCapacity(Socket.slicesPerSend)
         // The eventfd is never read: it is edge-triggered, and only wakes the lane.
@@ -288,7 +292,6 @@ public final class Lane: @unchecked Sendable {
         _ = exchange(&timers, with: LaneTimers())
         dirty = []
         resumable = []
-        starving = Backlog()
         handshakes = Backlog()
     }
 
@@ -399,26 +402,6 @@ public final class Lane: @unchecked Sendable {
 
     /// Schedules the connection to resume reading, in this turn or the next.
     func noteResumable(_ connection: Connection) { resumable.append(connection) }
-
-    /// Queues a connection that needs `byteCount` bytes of request memory, to resume when memory is freed.
-    func noteStarving(_ connection: Connection, _ byteCount: Int) {
-        let isFirst = starving.isEmpty
-        starving.append(connection)
-        if !isFirst { return }
-        requestMemory.whenMemoryReturns { [weak self] in
-            _ = self?.submit { [weak self] in self?.feedStarving() }
-        }
-        // Memory that was freed before the callback was registered does not trigger it, so check now.
-        if requestMemory.canTake(byteCount: byteCount) { feedStarving() }
-    }
-
-    private func feedStarving() {
-        var left = starving.count
-        while left > 0, let connection = starving.removeFirst() {
-            left -= 1
-            connection.memoryReturned()
-        }
-    }
 
     private func resumeAll() {
         if resumable.isEmpty { return }

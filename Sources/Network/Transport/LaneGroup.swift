@@ -7,28 +7,20 @@ public final class LaneGroup: @unchecked Sendable {
     // @unchecked: `threads` is accessed only by the caller of `start` and `stop`.
 
     public let lanes: [Lane]
-    public let requestMemory: BufferPool
+    private let requestMemory: FrameMemory
     private let responseMemory: BufferPool
     private var threads: [JoinableThread] = []
     private let nextAcceptor = Atomic<Int>(0)
     private let log: Logger
 
     /// Creates the lanes without starting their threads.
-    /// - Parameter longestFrame: the largest frame that any listener accepts, in bytes. The memory limit for
-    ///   requests is raised if such a frame would not fit.
     /// - Throws: if the kernel refuses a back end or file descriptors.
-    public init(
-        _ settings: LaneSettings, longestFrame: Int = TransportSettings().maximumFrameByteCount,
-        timeSource: any TimeSource, log: Logger
-    ) throws(IOError) {
+    public init(_ settings: LaneSettings, timeSource: any TimeSource, log: Logger) throws(IOError) {
         invariant(settings.laneCount > 0, "\(settings.laneCount) lanes")
         self.log = log
-        // The request memory must fit the longest frame, which the pool may round up by a quarter, plus 1 MiB
-        // for each lane.
-        let least = longestFrame + longestFrame / 4 + settings.laneCount << 20
-        requestMemory = BufferPool(
-            limitByteCount: max(settings.requestMemoryByteCount, least),
-            keptByteCount: settings.keptMemoryByteCount)
+        requestMemory = FrameMemory(
+            limitByteCount: settings.requestMemoryByteCount, keptByteCount: settings.keptMemoryByteCount,
+            laneCount: settings.laneCount)
         responseMemory = BufferPool(
             limitByteCount: settings.responseMemoryByteCount, keptByteCount: settings.keptMemoryByteCount / 4)
         var lanes: [Lane] = []
@@ -36,7 +28,9 @@ public final class LaneGroup: @unchecked Sendable {
             lanes.append(
                 try Lane(
                     index: index, backend: settings.backend, requestMemory: requestMemory,
-                    responseMemory: responseMemory, timeSource: timeSource, log: log,
+                    responseMemory: responseMemory,
+                    socketMemoryByteCount: settings.socketMemoryByteCount / settings.laneCount,
+                    timeSource: timeSource, log: log,
                     // All lanes get the same back end, so only the first logs the choice.
                     logsBackend: index == 0))
         }
@@ -50,7 +44,7 @@ public final class LaneGroup: @unchecked Sendable {
 
     /// Frees the buffers that were not needed since the last call. Any thread may call it.
     public func releaseIdleBuffers() {
-        requestMemory.releaseIdle()
+        requestMemory.pool.releaseIdle()
         responseMemory.releaseIdle()
     }
 

@@ -45,10 +45,6 @@ public final class Listener: @unchecked Sendable {
         _ configuration: ListenerConfiguration, lanes: LaneGroup, limits: ConnectionLimits, log: Logger,
         makeHandler: @escaping @Sendable (Lane) -> any FrameHandler
     ) throws(IOError) {
-        let longest = configuration.settings.maximumFrameByteCount
-        invariant(
-            BufferPool.byteCount(toHold: longest) <= lanes.requestMemory.limitByteCount,
-            "frames of \(longest) bytes in \(lanes.requestMemory.limitByteCount) bytes of memory")
         let socket = try Socket.listen(
             on: configuration.address, backlog: configuration.settings.listenBacklog,
             options: configuration.settings.socket)

@@ -10,6 +10,7 @@ struct MovedConnection: @unchecked Sendable {
     /// Holds the connection's limit for frames.
     let decoder: FrameDecoder
     let context: AnyObject?
+    let peerKind: PeerKind
 }
 
 extension ResponseTicket {

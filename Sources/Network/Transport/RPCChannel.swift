@@ -31,6 +31,7 @@ public final class RPCChannel: ConnectionOwner {
     /// stops acknowledging TCP data.
     public static let defaultSettings: TransportSettings = {
         var settings = TransportSettings()
+        settings.peerKind = .node
         settings.stallMilliseconds = 60_000
         settings.socket.unacknowledgedMilliseconds = settings.socket.keepAliveMilliseconds
         return settings

@@ -26,6 +26,7 @@ public struct TransportSettings: Sendable {
     public var socket = SocketOptions()
     /// Connections that the kernel holds until they are accepted (socket.listen.backlog.size).
     public var listenBacklog = 1024
+    public var peerKind = PeerKind.client
 
     public init() {}
 }
@@ -36,11 +37,13 @@ public struct LaneSettings: Sendable {
     public var laneCount: Int
     public var backend = NetworkChoice.auto
     /// The memory limit for requests in flight, for all lanes together (queued.max.request.bytes). It is
-    /// raised if needed to fit the largest frame plus a receive buffer for each lane.
+    /// raised if needed to fit a receive buffer for each lane.
     public var requestMemoryByteCount = 256 << 20
     /// The soft limit on response memory, for all lanes together. Above it, connections that hold many unsent
     /// bytes and do not read them are closed.
     public var responseMemoryByteCount = 256 << 20
+    /// What may wait in the sockets of clients, for all lanes together.
+    public var socketMemoryByteCount = Int.max
     /// How much freed memory the buffer pool keeps for reuse by later requests.
     public var keptMemoryByteCount = 64 << 20
 

@@ -51,7 +51,9 @@ public final class EmbeddedBroker: Sendable {
                 try PosixFileSystem().createDirectory(directory)
                 let values = try SettingValues.starting(file: nil, commandLine: pairs).values
                 let node = try BrokerNode(
-                    BrokerConfiguration(values, directoryPaths: [directory], coreCount: 1),
+                    BrokerConfiguration(
+                        values, directoryPaths: [directory], coreCount: 1,
+                        memoryByteCount: Machine.memoryByteCount),
                     fileSystem: PosixFileSystem(), timeSource: clock, logger: .silent)
                 try node.start()
                 let deadline = clock.monotonicNanoseconds() + Self.startNanoseconds

@@ -12,7 +12,6 @@ public final class BufferPool: Sendable {
     /// Bytes of free memory that are kept for the next buffers.
     private let keptLimitByteCount: Int
     private let usedBytes = Atomic<Int>(0)
-    private let isWaitedFor = Atomic<Bool>(false)
     private let state: Locked<FreeMemory>
 
     private struct FreeMemory: Sendable {
@@ -21,8 +20,6 @@ public final class BufferPool: Sendable {
         var keptBytes = 0
         /// For each size class, how many of its first free blocks were not taken since `releaseIdle`.
         var idleCounts: [Int] = Array(repeating: 0, count: classCount)
-        /// Callbacks of callers that wait for memory; each is called once, when memory is released.
-        var onRelease: [@Sendable () -> Void] = []
     }
 
     /// - Parameters:
@@ -77,14 +74,17 @@ public final class BufferPool: Sendable {
     }
 
     /// As `acquire`, also beyond the limit.
-    public func takeAlways(byteCount: Int) -> IOBuffer {
+    public func takeAlways(byteCount: Int) -> IOBuffer { takeAlways(byteCount: byteCount, for: nil) }
+
+    /// - Parameter share: has counted the buffer, and learns of its end.
+    func takeAlways(byteCount: Int, for share: BufferShare?) -> IOBuffer {
         let (number, classByteCount) = Self.sizeClass(for: byteCount)
         usedBytes.add(classByteCount, ordering: .relaxed)
-        return buffer(number, classByteCount)
+        return buffer(number, classByteCount, share)
     }
 
     /// One that is counted already.
-    private func buffer(_ number: Int, _ classByteCount: Int) -> IOBuffer {
+    private func buffer(_ number: Int, _ classByteCount: Int, _ share: BufferShare? = nil) -> IOBuffer {
         let (known, keptBytes) = state.withLock { state -> (MemoryBlock?, Int) in
             guard let block = state.free[number].popLast() else { return (nil, state.keptBytes) }
             state.keptBytes -= classByteCount
@@ -95,13 +95,7 @@ public final class BufferPool: Sendable {
         let block =
             known
             ?? MemoryBlock(byteCount: classByteCount, mayMap: usedByteCount + keptBytes <= keptLimitByteCount)
-        return IOBuffer(block, byteCount: classByteCount, from: self)
-    }
-
-    /// Whether `acquire` would succeed now. Another thread may acquire the memory first.
-    public func canTake(byteCount: Int) -> Bool {
-        usedBytes.load(ordering: .sequentiallyConsistent) + Self.sizeClass(for: byteCount).byteCount
-            <= limitByteCount
+        return IOBuffer(block, byteCount: classByteCount, from: self, share)
     }
 
     func takeBack(_ block: MemoryBlock, _ byteCount: Int) {
@@ -113,25 +107,7 @@ public final class BufferPool: Sendable {
             return true
         }
         if !isKept { block.release(byteCount: byteCount) }
-        usedBytes.subtract(byteCount, ordering: .sequentiallyConsistent)
-        if isWaitedFor.load(ordering: .sequentiallyConsistent) { tellWaiters() }
-    }
-
-    /// Asks to be called once, on whatever thread it happens, when memory comes back. Ask first and then try
-    /// `acquire` again: what came back in between is not told.
-    public func whenMemoryReturns(_ call: @escaping @Sendable () -> Void) {
-        state.withLock { $0.onRelease.append(call) }
-        isWaitedFor.store(true, ordering: .sequentiallyConsistent)
-    }
-
-    private func tellWaiters() {
-        let calls = state.withLock { state in
-            let calls = state.onRelease
-            state.onRelease = []
-            isWaitedFor.store(false, ordering: .sequentiallyConsistent)
-            return calls
-        }
-        for call in calls { call() }
+        usedBytes.subtract(byteCount, ordering: .relaxed)
     }
 
     /// Gives all free memory back to the system.

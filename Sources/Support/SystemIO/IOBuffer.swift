@@ -12,6 +12,7 @@ public final class IOBuffer: @unchecked Sendable {
     public let byteCount: Int
     /// Where the memory goes back to; nil when it is the buffer's own.
     private let pool: BufferPool?
+    private let share: BufferShare?
 
     /// Smaller buffers do not begin at a page. Aligning leaves a gap before each of them, which malloc cannot
     /// use for the next one: reading a small file of each partition left 8 KiB of such gaps for each.
@@ -26,6 +27,7 @@ public final class IOBuffer: @unchecked Sendable {
     private init(byteCount: Int, mayMap: Bool) {
         self.byteCount = byteCount
         pool = nil
+        share = nil
         block = MemoryBlock(byteCount: byteCount, mayMap: mayMap)
         if !block.isMapped { base.initializeMemory(as: UInt8.self, repeating: 0, count: max(byteCount, 1)) }
     }
@@ -39,14 +41,16 @@ public final class IOBuffer: @unchecked Sendable {
     }
 
     /// A buffer of memory that goes back to `pool`.
-    init(_ block: MemoryBlock, byteCount: Int, from pool: BufferPool) {
+    init(_ block: MemoryBlock, byteCount: Int, from pool: BufferPool, _ share: BufferShare?) {
         self.block = block
         self.byteCount = byteCount
         self.pool = pool
+        self.share = share
     }
 
     deinit {
         if let pool { pool.takeBack(block, byteCount) } else { block.release(byteCount: byteCount) }
+        share?.takeBack(byteCount)
     }
 
     /// Copies `source` to `position`. Traps when it does not fit.

@@ -1,5 +1,6 @@
 import Base
 import SystemIO
+import Transport
 
 /// TCP between the processes of a simulation. Each process has one end of a socket pair; the simulation holds
 /// the other and carries the bytes on: in their order, late, and not at all while the two are cut off from
@@ -25,7 +26,8 @@ final class SimulatedNetwork {
     init(_ simulation: ClusterSimulation) throws(IOError) {
         self.simulation = simulation
         backend = try NetworkBackends.make(
-            .epoll, pool: BufferPool(limitByteCount: 16 << 20, keptByteCount: 1 << 20), log: .silent)
+            .epoll, pool: FrameMemory(limitByteCount: 64 << 20, keptByteCount: 1 << 20).readAhead,
+            log: .silent)
     }
 
     // MARK: Connecting
@@ -277,7 +279,6 @@ final class NetworkEnd: ChannelHandler {
         network.send(.end, connection, to: 1 - side)
     }
 
-    func channelStarved() { network.receive(self) }
     func channelReadable() {}
     func channelWritable() {}
 }

@@ -83,7 +83,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             lane.core.logs.fileWorker.submit = threads.forFileWork(continuingOn: lane.core.lane)
         }
         cleaning = SimulatedCleaning(
-            BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
+            configuration.cleaner(values), clock: clock, logger: logger, process, simulation)
         cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }
         server.disk.beforeOperation = { [weak cleaning] operation, _ in
             if operation == .syncDirectory { cleaning?.interruptLane() }

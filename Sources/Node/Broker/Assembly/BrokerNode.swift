@@ -77,8 +77,7 @@ public final class BrokerNode: @unchecked Sendable {
         }
         do {
             group = try LaneGroup(
-                configuration.laneSettings, longestFrame: configuration.transport.maximumFrameByteCount,
-                timeSource: timeSource, log: logger)
+                configuration.laneSettings, timeSource: timeSource, log: logger)
         } catch {
             throw .system(error)
         }
@@ -93,7 +92,7 @@ public final class BrokerNode: @unchecked Sendable {
             copier: ReplicaCopier(timeSource: timeSource), resolver: NameResolver(),
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
-            }, journals: Journals(tailByteCount: configuration.settings[BrokerSettings.tailMemoryBytes]),
+            }, journals: Journals(tailByteCount: configuration.memory.tailByteCount),
             resources: resources.compactMap { $0 })
         self.workers = workers
         self.monitorPause = monitorPause
@@ -163,7 +162,7 @@ public final class BrokerNode: @unchecked Sendable {
         let settings = assembly.configuration.settings
         guard settings[BrokerSettings.cleanerEnabled] else { return nil }
         return CleanerThreads(
-            configuration: BrokerConfiguration.cleaner(settings), timeSource: timeSource, logger: logger
+            configuration: assembly.configuration.cleaner(settings), timeSource: timeSource, logger: logger
         ) { [unowned assembly] index in assembly.compact(onLane: index) }
     }
 

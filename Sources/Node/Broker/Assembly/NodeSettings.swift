@@ -38,7 +38,7 @@ final class NodeSettings: @unchecked Sendable {
         self.quotas = quotas
         updateConnectionLimits()
         copier.setRate(new[BrokerSettings.directoryMoveRate])
-        cleaner?.reconfigure(BrokerConfiguration.cleaner(new))
+        cleaner?.reconfigure(configuration.cleaner(new))
         // A logger that was created with another level than the configured one keeps it until the setting
         // changes.
         let level = new[BrokerSettings.logLevel].level

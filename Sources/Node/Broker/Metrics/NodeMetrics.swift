@@ -17,6 +17,7 @@ public struct NodeMetrics: Sendable {
     /// By `TopicNumbers`.
     let topics: [String?]
     let tls: NodeTLS
+    let memory: MemoryUse
     let nodeID: Int32
     /// In seconds since the Unix epoch.
     let startTime: Double
@@ -39,6 +40,9 @@ public struct NodeMetrics: Sendable {
         self.lanes = lanes
         topics = node.topicNumbers.names
         tls = node.first.core.configuration.security.tls
+        memory = MemoryUse(
+            node.first.core.lane, node.first.core.configuration.memory,
+            tailByteCount: lanes.first?.tailByteCount ?? 0)
         nodeID = node.first.core.nodeID
         startTime = Double(node.first.core.metrics.startTime) / 1000
     }
@@ -46,6 +50,7 @@ public struct NodeMetrics: Sendable {
     /// Writes all families.
     public func write(to writer: inout some MetricWriter) {
         writeNode(&writer)
+        memory.write(to: &writer)
         writeLanes(&writer)
         writeRequests(&writer)
         writeTopics(&writer)

@@ -102,6 +102,9 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         let context = RequestContext.make(
             broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
             byteCount: frame.byteCount, span: tracer?.beginSpan(for: caller))
+        if caller.nodeID != nil, ticket.connection.peerKind == .client, context.isFromNode {
+            ticket.connection.noteNode()
+        }
         core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)
         guard api.versions.contains(parsed.header.apiVersion) else {
             if api.key == .apiVersions { return APIVersionsHandler.answerUnsupported(context) }

@@ -182,7 +182,8 @@ struct ServerSettings {
         do throws(SettingErrors) {
             let paths = settings.logDirectoryPaths.map(DataPlaces.absolute)
             configuration = try BrokerConfiguration(
-                settings, directoryPaths: paths, coreCount: Machine.coreCount)
+                settings, directoryPaths: paths, coreCount: Machine.coreCount,
+                memoryByteCount: Machine.memoryByteCount)
         } catch {
             // A JAAS file or a certificate that is not read is the likely cause.
             throw SettingErrors(errors: environment.unmetSafeguards.map { .conflict($0) } + error.errors)

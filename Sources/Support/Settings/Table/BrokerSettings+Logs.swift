@@ -88,7 +88,8 @@ extension BrokerSettings {
     public static let tailMemoryBytes = BrokerSetting<Int>(
         "dmq.tail.memory.bytes", default: 64 << 20, .atLeast(0), .bytes,
         meaning: "the most memory of a node for small appends that a journal has made durable, and that"
-            + " wait to be written to their segments together; 0: each is written at once")
+            + " wait to be written to their segments together; 0: each is written at once;"
+            + " if not set, at most 1/32 of `dmq.memory.bytes`")
     public static let segmentRecycleBytes = BrokerSetting<Int64>(
         "dmq.segment.recycle.bytes", default: 0, .atLeast(0), .bytes,
         meaning: "bytes of deleted segment files that each log directory keeps, zeroes and reuses"
@@ -115,7 +116,8 @@ extension BrokerSettings {
     public static let cleanerDedupeBytes = BrokerSetting<Int64>(
         "log.cleaner.dedupe.buffer.size", default: 128 << 20, .atLeast(1 << 20), .bytes, .clusterWide,
         meaning: "the maximum bytes for the key map of one compaction round, at 24 bytes per key;"
-            + " keys that do not fit are left to the next round")
+            + " keys that do not fit are left to the next round;"
+            + " if not set, at most 1/16 of `dmq.memory.bytes`")
     public static let cleanerLoadFactor = BrokerSetting<Double>(
         "log.cleaner.io.buffer.load.factor", default: 0.9, .numbers(0.1...1), .share, .clusterWide,
         meaning: "the fraction of the key map's slots that a compaction round may fill")

@@ -31,10 +31,15 @@ extension BrokerSettings {
         "dmq.io.back.end", default: .automatic,
         meaning: "the kernel interface for network and disk I/O; `auto` uses io_uring, or epoll if"
             + " io_uring is unavailable")
+    static let leastMemoryBytes: Int64 = 128 << 20
+    public static let memoryBytes = BrokerSetting<Int64>(
+        "dmq.memory.bytes", default: -1, .atLeast(leastMemoryBytes, or: -1), .bytes,
+        meaning: "the memory in bytes from which the node derives the sizes of its buffers and caches;"
+            + " -1: the limit of its container, or the memory of the machine")
     public static let requestMemoryBytes = BrokerSetting<Int64>(
-        "dmq.request.memory.bytes", default: 256 << 20, .atLeast(1 << 20), .bytes,
-        meaning: "the maximum bytes of memory for all requests that are being received or"
-            + " processed; at the limit, the node stops reading requests")
+        "dmq.request.memory.bytes", default: 1 << 30, .atLeast(1 << 20), .bytes,
+        meaning: "the bytes of memory for all requests that are being received or processed; at the limit,"
+            + " requests wait; if not set, at most an eighth of `dmq.memory.bytes`")
     public static let logFormat = BrokerSetting<LogFormatChoice>(
         "dmq.log.format", default: .text,
         meaning: "the format of the node's log messages: text with key=value fields, or JSON")
@@ -49,7 +54,7 @@ extension BrokerSettings {
         settings: [
             processRoles.descriptor, nodeID.descriptor, brokerID.descriptor, rack.descriptor,
             logDirectories.descriptor, logDirectory.descriptor, metadataLogDirectory.descriptor,
-            lanes.descriptor, backEnd.descriptor, requestMemoryBytes.descriptor, logFormat.descriptor,
-            logLevel.descriptor,
+            lanes.descriptor, backEnd.descriptor, memoryBytes.descriptor, requestMemoryBytes.descriptor,
+            logFormat.descriptor, logLevel.descriptor,
         ])
 }

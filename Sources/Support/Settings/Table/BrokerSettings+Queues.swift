@@ -64,7 +64,8 @@ extension BrokerSettings {
     public static let shareMaximumPostponedBytes = BrokerSetting<Int>(
         "dmq.share.max.postponed.bytes", default: 512 << 20, .atLeast(1), .bytes,
         meaning: "the memory in bytes that records on a broker may take while they wait for their time or"
-            + " their key; beyond it, share partitions with many of them stop reading ahead")
+            + " their key; beyond it, share partitions with many of them stop reading ahead;"
+            + " if not set, at most an eighth of `dmq.memory.bytes`")
     public static let shareStatePartitions = BrokerSetting<Int>(
         "share.coordinator.state.topic.num.partitions", default: 50, .atLeast(1),
         meaning: "the number of partitions with which `__share_group_state` is created; has no effect"

@@ -72,11 +72,6 @@ extension SettingValues {
             "group.min.session.timeout.ms (\(self[BrokerSettings.groupMinimumSessionMilliseconds])) is above"
                 + " group.max.session.timeout.ms"
                 + " (\(self[BrokerSettings.groupMaximumSessionMilliseconds])); lower it")
-        let requestBytes = Int64(self[BrokerSettings.socketRequestMaximumBytes])
-        check(
-            requestBytes <= requestMemoryByteCount,
-            "socket.request.max.bytes (\(requestBytes)) is above the memory for all requests,"
-                + " dmq.request.memory.bytes (\(requestMemoryByteCount)); lower it or raise that")
         let lags = [
             TopicSettings.minimumCompactionLagMilliseconds, TopicSettings.maximumCompactionLagMilliseconds,
         ].map { self[$0] }
@@ -93,14 +88,6 @@ extension SettingValues {
             }
         }
         return found
-    }
-
-    /// The most memory that requests may take together: `dmq.request.memory.bytes`, or
-    /// `queued.max.request.bytes` where that is set and smaller.
-    public var requestMemoryByteCount: Int64 {
-        let queued = self[BrokerSettings.queuedMaximumRequestBytes]
-        let memory = self[BrokerSettings.requestMemoryBytes]
-        return queued > 0 ? min(queued, memory) : memory
     }
 
     /// The log directories as configured. Relative paths start at the node's working directory.

@@ -18,10 +18,6 @@ public protocol ChannelHandler: AnyObject {
     /// - Parameter error: nil when the peer has finished sending.
     func channelEnded(_ error: Errno?)
 
-    /// The receive that was asked for is dropped: the pool has no memory for it now. To be asked for again
-    /// when some came back (`BufferPool.whenMemoryReturns`).
-    func channelStarved()
-
     /// `awaitReadable`: there are bytes, or the end.
     func channelReadable()
 
@@ -133,7 +129,7 @@ public enum NetworkBackends {
     /// - Returns: a back end for one thread: the first that polls.
     /// - Throws: what the kernel answered, when the choice leaves nothing else to try.
     public static func make(
-        _ choice: NetworkChoice, pool: BufferPool, log: Logger
+        _ choice: NetworkChoice, pool: BufferShare, log: Logger
     ) throws(IOError) -> any NetworkBackend {
         #if IOUring
         try make(choice, pool: pool, log: log) { () throws(IOError) in try RingPoller() }
@@ -146,7 +142,7 @@ public enum NetworkBackends {
     #if IOUring
     /// The same with another way to a ring, so that a test can play a kernel that refuses it.
     static func make(
-        _ choice: NetworkChoice, pool: BufferPool, log: Logger, ring: () throws(IOError) -> RingPoller
+        _ choice: NetworkChoice, pool: BufferShare, log: Logger, ring: () throws(IOError) -> RingPoller
     ) throws(IOError) -> any NetworkBackend {
         if choice == .epoll {
             log.log(
@@ -178,24 +174,27 @@ public enum NetworkBackends {
 /// Shared buffers that receive many frames at a time. Each buffer is filled from start to end, and is reused
 /// from its start once no slice references it.
 struct SharedReceiveMemory {
-    private let pool: BufferPool
+    private let pool: BufferShare
     private var current: IOBuffer?
     private var filled = 0
     /// The size of a buffer, and what must be left of it for a receive to begin.
     static let bufferByteCount = 512 << 10
     static let leastByteCount = 64 << 10
+    /// What a receive gets when the memory is used up. It is enough for a heartbeat, or to learn the length
+    /// of a frame, and little enough that every connection may hold it.
+    static let scarceByteCount = 1 << 10
 
-    init(pool: BufferPool) { self.pool = pool }
+    init(pool: BufferShare) { self.pool = pool }
 
-    /// A buffer and where its room begins; nil when the pool is exhausted.
-    mutating func room() -> (buffer: IOBuffer, position: Int)? {
+    /// A buffer and where its room begins.
+    mutating func room() -> (buffer: IOBuffer, position: Int) {
         if filled > 0 && isKnownUniquelyReferenced(&current) { filled = 0 }
-        if let current, current.byteCount - filled >= Self.leastByteCount { return (current, filled) }
-        // If memory is scarce, fall back to the minimum size, for which waiting receivers are woken.
-        guard
-            let fresh = pool.acquire(byteCount: Self.bufferByteCount)
-                ?? pool.acquire(byteCount: Self.leastByteCount)
-        else { return nil }
+        if let current, current.byteCount - filled >= Self.leastByteCount, !pool.isOverdrawn {
+            return (current, filled)
+        }
+        current = nil
+        let fresh =
+            pool.acquire(byteCount: Self.bufferByteCount) ?? pool.takeAlways(byteCount: Self.scarceByteCount)
         current = fresh
         filled = 0
         return (fresh, 0)

@@ -28,7 +28,7 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
     private static var furtherRounds: Int { 16 }
 
     /// - Parameter pool: where memory to receive into comes from.
-    init(_ poller: Poller, pool: BufferPool) {
+    init(_ poller: Poller, pool: BufferShare) {
         self.poller = poller
         memory = SharedReceiveMemory(pool: pool)
     }
@@ -265,11 +265,6 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
     private func receiveNow(_ channel: ChannelID, _ index: Int, _ handler: any ChannelHandler) {
         let limit = states[index].sharedLimit
         let shared = limit > 0 ? memory.room() : nil
-        if shared == nil && limit > 0 && places[index].own == nil {
-            states[index].wantsReceive = false
-            handler.channelStarved()
-            return
-        }
         let own = places[index].own
         let room = shared.map { min($0.buffer.byteCount - $0.position, limit) } ?? 0
         let answer: Int

@@ -159,6 +159,22 @@ extension Socket {
         }
     }
 
+    /// Makes a send block while so many bytes wait for their first transmission (TCP_NOTSENT_LOWAT); nil
+    /// restores the system's default. Like `apply`, it ignores errors.
+    public func limitUnsent(byteCount: Int?) {
+        try? setOption(Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, Int32(clamping: byteCount ?? 0))
+    }
+
+    /// How much memory the kernel may use for received bytes. It grows while a fast peer is read quickly.
+    public var receiveBufferByteCount: Int { Int((try? option(SOL_SOCKET, SO_RCVBUF)) ?? 0) }
+
+    /// Stops or resumes that growth (SO_BUF_LOCK). Kernels before 5.14 refuse it, which is ignored.
+    public func lockReceiveBuffer(_ isLocked: Bool) {
+        let (bufferLock, receiveFlag): (Int32, Int32) = (72, 2)
+        guard let flags = try? option(SOL_SOCKET, bufferLock) else { return }
+        try? setOption(SOL_SOCKET, bufferLock, isLocked ? flags | receiveFlag : flags & ~receiveFlag)
+    }
+
     /// The socket counts as readable only when so many bytes wait (SO_RCVLOWAT), or no more will come.
     public func setReadableByteCount(_ byteCount: Int) throws(IOError) {
         try setOption(SOL_SOCKET, SO_RCVLOWAT, Int32(clamping: byteCount))

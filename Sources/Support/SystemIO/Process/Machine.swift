@@ -7,7 +7,13 @@ public enum Machine {
     /// quota of its control groups allows, rounded up.
     public static var coreCount: Int {
         let affinity = affinityCount ?? sysconf(Int32(_SC_NPROCESSORS_ONLN))
-        return max(min(affinity, CPUQuota.ofProcess()?.coreCount ?? affinity), 1)
+        return max(min(affinity, CPUQuota.strictest(of: .ofProcess())?.coreCount ?? affinity), 1)
+    }
+
+    /// The memory that the process may use: the machine's, or less if its control groups say so.
+    public static var memoryByteCount: Int {
+        let physical = sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))
+        return min(physical, ControlGroups.ofProcess().memoryByteCount ?? physical)
     }
 
     private static var affinityCount: Int? {

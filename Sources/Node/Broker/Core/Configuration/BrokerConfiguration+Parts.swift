@@ -21,7 +21,10 @@ extension BrokerConfiguration {
     var laneSettings: LaneSettings {
         var result = LaneSettings(laneCount: laneCount)
         result.backend = backEnd
-        result.requestMemoryByteCount = Int(settings.requestMemoryByteCount)
+        result.requestMemoryByteCount = memory.requestByteCount
+        result.responseMemoryByteCount = memory.responseByteCount
+        result.socketMemoryByteCount = memory.socketByteCount
+        result.keptMemoryByteCount = memory.keptByteCount
         return result
     }
 
@@ -68,10 +71,12 @@ extension BrokerConfiguration {
         return result
     }
 
-    static func cleaner(_ settings: SettingValues) -> CleanerConfiguration {
+    /// - Parameter settings: the current ones, which may have changed since the start.
+    func cleaner(_ settings: SettingValues) -> CleanerConfiguration {
         var result = CleanerConfiguration()
         result.threadCount = settings[BrokerSettings.cleanerThreads]
-        result.dedupeByteCount = Int(settings[BrokerSettings.cleanerDedupeBytes])
+        result.dedupeByteCount =
+            MemoryBudget(settings, availableByteCount: memory.byteCount).compactionByteCount
         result.loadFactor = settings[BrokerSettings.cleanerLoadFactor]
         result.bufferByteCount = settings[BrokerSettings.cleanerBufferBytes]
         let rate = settings[BrokerSettings.cleanerBytesPerSecond]

@@ -6,6 +6,7 @@ public struct BrokerConfiguration: Sendable {
     public let nodeID: Int32
     /// Threads that serve connections and partitions.
     public let laneCount: Int
+    let memory: MemoryBudget
     /// Absolute paths.
     public let directoryPaths: [String]
     /// The directory for the metadata log, which `placeMetadata` sets; nil: the first of `log.dirs`.
@@ -48,9 +49,10 @@ public struct BrokerConfiguration: Sendable {
     /// - Parameters:
     ///   - directoryPaths: `log.dirs`, which the caller has resolved to absolute paths.
     ///   - coreCount: the number of lanes to use if `dmq.lanes` is 0.
+    ///   - memoryByteCount: the memory to use if `dmq.memory.bytes` is -1.
     /// - Throws: the conflicts between the configured listeners and roles.
     public init(
-        _ settings: SettingValues, directoryPaths: [String], coreCount: Int
+        _ settings: SettingValues, directoryPaths: [String], coreCount: Int, memoryByteCount: Int = .max
     ) throws(SettingErrors) {
         let plan = try ListenerPlan(settings)
         security = try NodeSecurity(settings, plan)
@@ -59,6 +61,7 @@ public struct BrokerConfiguration: Sendable {
         self.directoryPaths = directoryPaths
         let asked = settings[BrokerSettings.lanes]
         laneCount = asked > 0 ? asked : max(coreCount, 1)
+        memory = MemoryBudget(settings, availableByteCount: memoryByteCount)
         nodeID = Int32(clamping: settings[BrokerSettings.nodeID])
         listeners = plan.listeners
         roles = plan.roles

@@ -218,6 +218,7 @@ final class SourceCluster {
             return done(MirrorFailure("write the source as HOST:PORT, with commas between several"))
         }
         var plain = LinkConfiguration(clientID: "dmq-mirror-\(mirror.name)")
+        plain.isForMirror = true
         (plain.connectMilliseconds, plain.requestMilliseconds) = (
             timeoutMilliseconds / 2, timeoutMilliseconds
         )

@@ -164,11 +164,12 @@ extension LedQueue {
     private func mayReadAhead(_ state: SharePartition) -> Bool {
         if state.postponedCount < Self.guaranteedPostponedCount { return true }
         let usage = service.usage.withLock { $0 }
-        for (used, limit) in [
-            (usage.postponedCount, BrokerSettings.shareMaximumPostponed),
-            (usage.postponedByteCount, BrokerSettings.shareMaximumPostponedBytes),
-        ] where used >= core.settings[limit] {
-            warn("queue does not read ahead", "the broker has reached \(limit.name)")
+        let (count, bytes) = (BrokerSettings.shareMaximumPostponed, BrokerSettings.shareMaximumPostponedBytes)
+        for (used, limit, setting) in [
+            (usage.postponedCount, core.settings[count], count),
+            (usage.postponedByteCount, core.configuration.memory.postponedByteCount, bytes),
+        ] where used >= limit {
+            warn("queue does not read ahead", "the broker has reached \(setting.name)")
             return false
         }
         return true
