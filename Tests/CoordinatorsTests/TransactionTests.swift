@@ -269,7 +269,6 @@ import Testing
         var settings = TransactionSettings()
         settings.maximumIDCount = 2
         settings.maximumIDByteCount = 5
-        settings.maximumPartitionCount = 3
         settings.maximumPartitionByteCount = 60
         let node = try TransactionNode(settings)
         #expect(node.begin("").code == .invalidRequest && node.begin("sixsix").code == .invalidRequest)
@@ -281,7 +280,7 @@ import Testing
         _ = try node.producer("u")
         #expect(node.begin("v").code == .policyViolation)
         #expect(node.add([0, 1], producer).code == ErrorCode.none)
-        #expect(node.add([2, 3], producer).code == .invalidRequest)
+        #expect(node.add(Array(2..<12), producer).code == .invalidRequest)
         #expect(node.transaction()?.partitions.count == 2)
         let long = TransactionPartitions(
             transactionalID: "t", producer: producer,

@@ -44,8 +44,8 @@ public struct GroupSettings: Hashable, Sendable {
     /// one partition of `__consumer_offsets`. 100,000 such offsets take about 30 MB.
     public var maximumPendingOffsets = 100_000
 
-    /// The maximum number of groups per partition. Further groups are refused with POLICY_VIOLATION.
-    public var maximumGroupCount = 20_000
+    /// The maximum number of groups per partition (`dmq.coordinator.max.entries`).
+    public var maximumGroupCount = Int(Int32.max)
     /// The maximum length of a group ID in bytes.
     public var maximumIDByteCount = 1_024
     /// The maximum number of member IDs per group that were handed out and have not joined yet (KIP-394).

@@ -24,12 +24,12 @@ public final class ShareStateMachine: CoordinatorMachine {
         var state = StoredState()
     }
 
-    /// Bounds the memory that clients can fill by inventing groups. More are refused with POLICY_VIOLATION.
-    private static let entryLimit = 20_000
     /// Each round has the replicas store a new log start offset.
     private static let roundIntervalMilliseconds: Int64 = 1000
 
     private let updatesPerSnapshot: Int
+    /// The maximum number of share partitions (`dmq.coordinator.max.entries`).
+    private let entryLimit: Int
     private let environment: any GroupEnvironment
     private var entries: [SharePartitionKey: Entry] = [:]
     /// What the log has gained since the last round of snapshots.
@@ -38,7 +38,8 @@ public final class ShareStateMachine: CoordinatorMachine {
     /// What the current round has yet to write, each from an offset on; nil between rounds.
     private var round: [(key: SharePartitionKey, offset: Int64)]?
 
-    public init(updatesPerSnapshot: Int, environment: any GroupEnvironment) {
+    public init(updatesPerSnapshot: Int, entryLimit: Int = .max, environment: any GroupEnvironment) {
+        self.entryLimit = entryLimit
         self.updatesPerSnapshot = updatesPerSnapshot
         self.environment = environment
     }
@@ -169,7 +170,7 @@ public final class ShareStateMachine: CoordinatorMachine {
     private func problem(creating key: SharePartitionKey) -> ErrorCode? {
         let count = environment.topic(id: key.partition.topic)?.partitionCount ?? 0
         guard (0..<count).contains(key.partition.index) else { return .unknownTopicOrPartition }
-        return entries.count < Self.entryLimit ? nil : .policyViolation
+        return entries.count < entryLimit ? nil : .policyViolation
     }
 
     private func update(of entry: Entry, _ batches: [ShareUpdateValue.StateBatch]) -> ShareUpdateValue {

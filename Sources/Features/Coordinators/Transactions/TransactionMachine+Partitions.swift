@@ -19,9 +19,9 @@ extension TransactionMachine {
             return what.refused(.none)
         }
         let next = transaction.adding(wanted, clientVersion: clientVersion, now)
-        guard next.partitions.count <= settings.maximumPartitionCount,
-            byteCount(next) <= settings.maximumPartitionByteCount
-        else { return what.refused(.invalidRequest) }
+        guard byteCount(next) <= settings.maximumPartitionByteCount else {
+            return what.refused(.invalidRequest)
+        }
         effects.records.append(.state(next))
         return what.refused(.none)
     }

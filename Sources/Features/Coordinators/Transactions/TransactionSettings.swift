@@ -16,11 +16,9 @@ public struct TransactionSettings: Hashable, Sendable {
     /// The maximum length of a transactional ID in UTF-8 bytes. The IDs that stream processing frameworks
     /// generate have up to a few hundred bytes.
     public var maximumIDByteCount = 1_024
-    /// The maximum number of transactional IDs in one partition of `__transaction_state`. With the default 50
-    /// partitions, that allows a million IDs. Each ID takes about 300 bytes of memory.
-    public var maximumIDCount = 20_000
-    /// The maximum number of partitions in one transaction. Each one needs a marker.
-    public var maximumPartitionCount = 10_000
+    /// The maximum number of transactional IDs in one partition of `__transaction_state`
+    /// (`dmq.coordinator.max.entries`). Each ID takes about 300 bytes of memory.
+    public var maximumIDCount = Int(Int32.max)
     /// The maximum encoded size of one transaction's list of partitions. The list is stored in a single
     /// record at each state change, and that record must always fit into one batch.
     public var maximumPartitionByteCount = 512 << 10

@@ -72,6 +72,7 @@ extension SettingValues {
         result.maximumSession = Int64(self[BrokerSettings.groupMaximumSessionMilliseconds])
         result.initialRebalanceDelay = Int64(self[BrokerSettings.groupInitialRebalanceMilliseconds])
         result.maximumSize = self[BrokerSettings.groupMaximumSize]
+        result.maximumGroupCount = self[BrokerSettings.coordinatorMaximumEntries]
         result.offsetMetadataByteCount = self[BrokerSettings.offsetMetadataBytes]
         result.offsetsRetention = Int64(self[BrokerSettings.offsetsRetentionMinutes]) * 60_000
         result.offsetsRetentionCheck = self[BrokerSettings.offsetsRetentionCheckMilliseconds]

@@ -46,6 +46,7 @@ extension SettingValues {
     var transactions: TransactionSettings {
         var result = TransactionSettings()
         result.maximumTimeout = Int64(self[BrokerSettings.transactionMaximumMilliseconds])
+        result.maximumIDCount = self[BrokerSettings.coordinatorMaximumEntries]
         result.idExpiration = Int64(self[BrokerSettings.transactionalIDExpirationMilliseconds])
         result.timeoutCheck = Int64(self[BrokerSettings.transactionTimeoutCheckMilliseconds])
         result.expirationCheck = Int64(self[BrokerSettings.transactionExpiryCheckMilliseconds])

@@ -21,6 +21,10 @@ extension BrokerSettings {
     public static let offsetMetadataBytes = BrokerSetting<Int>(
         "offset.metadata.max.bytes", default: 4096, .atLeast(0), .bytes,
         meaning: "the maximum size in bytes of the metadata string that a client commits with an offset")
+    public static let coordinatorMaximumEntries = BrokerSetting<Int>(
+        "dmq.coordinator.max.entries", default: Int(Int32.max), .atLeast(1),
+        meaning: "the maximum number of groups, transactional IDs or share partitions in one partition of"
+            + " a coordinator's topic; further ones are refused")
     public static let offsetsRetentionMinutes = BrokerSetting<Int>(
         "offsets.retention.minutes", default: 10_080, .atLeast(1), .minutes,
         meaning: "minutes after which committed offsets expire, if their group is empty or no"
@@ -87,6 +91,7 @@ extension BrokerSettings {
             offsetsPartitions.descriptor, offsetsReplicationFactor.descriptor,
             offsetsSegmentBytes.descriptor, offsetsCompressionCodec.descriptor,
             offsetsCommitMilliseconds.descriptor, offsetMetadataBytes.descriptor,
+            coordinatorMaximumEntries.descriptor,
             offsetsRetentionMinutes.descriptor, offsetsRetentionCheckMilliseconds.descriptor,
             groupProtocols.descriptor, groupMinimumSessionMilliseconds.descriptor,
             groupMaximumSessionMilliseconds.descriptor, groupInitialRebalanceMilliseconds.descriptor,

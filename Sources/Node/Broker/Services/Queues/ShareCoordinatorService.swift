@@ -29,10 +29,13 @@ final class ShareCoordinatorService: LaneService {
         let (updates, environment) = (
             core.settings[BrokerSettings.shareUpdatesPerSnapshot], LaneGroupEnvironment(core)
         )
+        let limit = core.settings[BrokerSettings.coordinatorMaximumEntries]
         return Shard(
             partition, codec: .none, core: core,
             commitMilliseconds: Int64(core.settings[BrokerSettings.shareWriteMilliseconds]),
-            make: { ShareStateMachine(updatesPerSnapshot: updates, environment: environment) },
+            make: {
+                ShareStateMachine(updatesPerSnapshot: updates, entryLimit: limit, environment: environment)
+            },
             carryOut: { [weak self] _, shard in self?.shortenLog(of: shard) })
     }
 
