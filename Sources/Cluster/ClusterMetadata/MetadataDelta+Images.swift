@@ -11,7 +11,9 @@ extension MetadataDelta {
             if known == nil { noteCreated(topic.id) }
             for number in topic.partitions.indices {
                 let partition = known.flatMap { number < $0.partitions.count ? $0.partitions[number] : nil }
-                if partition != topic.partitions[number] { noteChanged(topic.id, Int32(number)) }
+                if partition != topic.partitions[number] {
+                    noteChanged(topic.id, Int32(number), isNew: partition == nil)
+                }
             }
         }
         let resources = Set(before.configurations.resources).union(after.configurations.resources)

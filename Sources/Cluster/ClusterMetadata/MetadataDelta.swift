@@ -7,6 +7,8 @@ public struct MetadataDelta: Equatable, Sendable {
     public struct TopicChange: Equatable, Sendable {
         /// Whether the topic was created within this delta.
         public internal(set) var isNew = false
+        /// Whether the topic has more partitions than before.
+        public internal(set) var hasGrown = false
         /// The indexes of the partitions that are new or changed.
         public internal(set) var partitions: Set<Int32> = []
     }
@@ -41,8 +43,9 @@ public struct MetadataDelta: Equatable, Sendable {
 
     mutating func noteCreated(_ topic: TopicID) { topics[topic] = TopicChange(isNew: true) }
 
-    mutating func noteChanged(_ topic: TopicID, _ partition: Int32) {
+    mutating func noteChanged(_ topic: TopicID, _ partition: Int32, isNew: Bool = false) {
         topics[topic, default: TopicChange()].partitions.insert(partition)
+        if isNew { topics[topic]?.hasGrown = true }
     }
 
     mutating func noteDeleted(_ topic: TopicImage) {

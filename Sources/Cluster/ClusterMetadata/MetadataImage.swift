@@ -138,8 +138,8 @@ public struct MetadataImage: Equatable, Sendable {
             try topics.add(record)
             delta.noteCreated(record.topicID)
         case .partition(let record):
-            _ = try topics.set(record)
-            delta.noteChanged(record.topicID, record.partitionID)
+            let isNew = try topics.set(record)
+            delta.noteChanged(record.topicID, record.partitionID, isNew: isNew)
         case .partitionChange(let record):
             try topics.change(record)
             delta.noteChanged(record.topicID, record.partitionID)

@@ -51,7 +51,8 @@ final class ConsumerGroup {
     var hasStaleTopics = true
     /// The topics that were created, deleted or changed since the group's regular expressions were last
     /// matched. Only these names need to be matched again. Nil means that all topics must be matched.
-    var changedNames: NameSet?
+    /// Each change has one set, whose storage all groups share.
+    var changedNames: [NameSet]?
 
     init(_ id: String) { self.id = id }
 

@@ -168,17 +168,17 @@ extension GroupMachine {
         for group in consumerGroups.values {
             if !group.patternCounts.isEmpty {
                 group.hasStaleTopics = true
-                group.changedNames?.formUnion(names)
+                group.changedNames?.append(names)
                 if let count = group.changedNames?.count, count > Self.changedNamesLimit {
                     group.changedNames = nil
                 }
-            } else if names.contains(where: { group.nameCounts[$0] != nil }) {
+            } else if !group.hasStaleTopics, !group.nameCounts.keys(among: names).isEmpty {
                 group.hasStaleTopics = true
             }
         }
     }
 
-    /// The maximum number of changed topic names that a group remembers for matching against its regular
+    /// The maximum number of changes of topics that a group remembers for matching against its regular
     /// expressions. With more changes, the group matches all topics instead, which costs about the same.
     private static let changedNamesLimit = 1_000
 }

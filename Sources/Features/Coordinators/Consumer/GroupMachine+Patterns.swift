@@ -36,7 +36,7 @@ extension GroupMachine {
             let known = draft.patterns[pattern]
             var names = known ?? []
             if known != nil, let changed = draft.group.changedNames {
-                for name in changed {
+                for name in changed.joined() {
                     let matches = environment.topic(named: name) != nil && compiled.matches(name)
                     if matches { names.insert(name) } else { names.remove(name) }
                 }

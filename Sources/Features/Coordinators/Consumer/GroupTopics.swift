@@ -61,3 +61,12 @@ final class EmptyGroupEnvironment: GroupEnvironment {
     func topic(id: TopicID) -> GroupTopic? { nil }
     func ownSettings(of group: String) -> OwnGroupSettings { OwnGroupSettings() }
 }
+
+extension NameDictionary {
+    /// The keys that are in `names`, in no order. Takes time in proportion to the smaller of the two.
+    func keys(among names: NameSet) -> [String] {
+        count < names.count
+            ? compactMap { names.contains($0.key) ? $0.key : nil }
+            : names.compactMap { self[$0] == nil ? nil : $0 }
+    }
+}

@@ -53,7 +53,7 @@ extension GroupMachine {
         effects.isAtomic = false
         for id in (Array(groups.keys) + consumerGroups.keys).sorted() {
             let topics = offsets.topics(of: id)
-            for name in names.sorted() {
+            for name in topics.keys(among: names).sorted() {
                 for (partition, committed) in (topics[name] ?? [:]).sorted(by: { $0.key < $1.key })
                 where isOfDeletedTopic(name, committed) {
                     let key = OffsetKey(group: id, topic: name, partition: partition)

@@ -52,7 +52,9 @@ final class GroupService: LaneService {
     func metadataChanged(_ delta: MetadataDelta) {
         // New topics may have taken the names of deleted ones.
         let deleted = NameSet(delta.deletedTopics.values.map(\.name))
-        let names = deleted.union(delta.topics.keys.compactMap { core.metadata.topics[$0]?.name })
+        // Leaders and replicas, which change far more often, do not affect assignments.
+        let grown = delta.topics.filter { $0.value.isNew || $0.value.hasGrown }
+        let names = deleted.union(grown.keys.compactMap { core.metadata.topics[$0]?.name })
         if names.isEmpty { return }
         environment.noteChange()
         for machine in shards.machines { machine.topicsChanged(names) }
