@@ -31,6 +31,7 @@ public final class GroupMachine: CoordinatorMachine {
     private var nextSerial: UInt64 = 0
     /// The groups that the current check for expired offsets has not processed yet.
     var unswept: [String] = []
+    public internal(set) var workCount = 0
 
     /// Creates a coordinator without groups.
     /// - Parameter environment: the source of topics and group settings; nil for a cluster without topics.
@@ -262,6 +263,7 @@ public final class GroupMachine: CoordinatorMachine {
     }
 
     public func loaded(_ now: CoordinatorMoment, _ effects: inout Effects) {
+        workCount += groupCount + memberCount
         for id in groups.keys.sorted() {
             guard let group = groups[id] else { continue }
             for place in group.members.all.indices {
@@ -283,11 +285,13 @@ public final class GroupMachine: CoordinatorMachine {
     public var nextDeadline: Int64? { unswept.isEmpty ? deadlines.first : .min }
 
     public func expire(_ now: CoordinatorMoment, _ effects: inout Effects) -> Bool {
-        if let id = unswept.popLast() {
+        // Timers come first, because the check for expired offsets can take many turns.
+        guard let due = deadlines.takeDue(now.monotonicMilliseconds) else {
+            guard let id = unswept.popLast() else { return false }
+            workCount += offsets.topics(of: id).values.reduce(0) { $0 + $1.count }
             sweep(id, now, &effects)
             return true
         }
-        guard let due = deadlines.takeDue(now.monotonicMilliseconds) else { return false }
         switch due.element {
         case .session(let id, let member): sessionTimer(id, member, due.deadline, now, &effects)
         case .pendingJoin(let id, let member): pendingJoinTimer(id, member, due.deadline, now, &effects)
@@ -298,7 +302,10 @@ public final class GroupMachine: CoordinatorMachine {
         case .consumer(let name): consumerTimer(name, due.deadline, now, &effects)
         case .shareSessions(let id): shareTimer(id, due.deadline, now, &effects)
         case .sweep:
-            unswept = (Array(groups.keys) + consumerGroups.keys).sorted(by: >)
+            if unswept.isEmpty {
+                unswept = (Array(groups.keys) + consumerGroups.keys).sorted(by: >)
+                workCount += unswept.count
+            }
             schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))
         }
         return true

@@ -114,6 +114,9 @@ public protocol CoordinatorMachine: AnyObject, SendableMetatype {
     associatedtype Order: Sendable
     typealias Effects = CoordinatorEffects<Record, Request.Response, Order>
 
+    /// How many groups, offsets, partitions or similar items the machine's long loops have visited so far.
+    var workCount: Int { get }
+
     // MARK: Loading
 
     /// Applies a record during loading. Called in log order.

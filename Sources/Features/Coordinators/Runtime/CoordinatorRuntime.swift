@@ -66,6 +66,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// The offset after the last record that was appended or replayed.
     private var endOffset = Offset.zero
     private var nextToken: UInt64 = 0
+    /// The timers fired and the records written so far.
+    private var stepCount = 0
     /// The last no-op record that was appended to prove that this broker is still the leader: the offset
     /// after the record, and the time by which it must be committed.
     private var lastProof: (endOffset: Offset, deadline: Int64?)?
@@ -92,6 +94,9 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     /// The number of requests that have no response yet.
     public var waitingCount: Int { waiting.count }
+
+    /// The work done so far, in items that take a few microseconds each.
+    public var workCount: Int { stepCount + machine.workCount }
 
     // MARK: Loading
 
@@ -145,10 +150,13 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     /// Does all work that is due. Fails requests whose records were not committed in time, appends a waiting
     /// no-op record that proves leadership, and fires the state machine's timers.
-    public func fireTimers(_ now: CoordinatorMoment) {
+    /// - Parameter workLimit: once `workCount` has grown by this, the rest stays due for the next call.
+    public func fireTimers(_ now: CoordinatorMoment, workLimit: Int = .max) {
         refuseOverdue(now)
         continueProofs(now)
-        while stage == .active {
+        let start = workCount
+        while stage == .active, workCount - start < workLimit {
+            stepCount += 1
             var effects = Machine.Effects()
             if !machine.expire(now, &effects) { return }
             carryOut(effects, now)
@@ -247,6 +255,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
             endOffset = try log.append(batch, kind, at: timestamp)
             machine.appended(Array(effects.records[first..<(first + batch.count)]), now)
             first += batch.count
+            stepCount += batch.count
         }
     }
 

@@ -34,6 +34,7 @@ public final class ShareStateMachine: CoordinatorMachine {
     private var entries: [SharePartitionKey: Entry] = [:]
     /// What the log has gained since the last round of snapshots.
     private var growth = (records: 0, batches: 0)
+    public private(set) var workCount = 0
     private var nextRoundTime = Int64.min
     /// What the current round has yet to write, each from an offset on; nil between rounds.
     private var round: [(key: SharePartitionKey, offset: Int64)]?
@@ -106,6 +107,7 @@ public final class ShareStateMachine: CoordinatorMachine {
             // A request that changes nothing still adds its proof of leadership to the log.
             if isRoundDue(now) { effects.orders.append(.shortenLog) }
         case .forgetTopics(let topics):
+            workCount += entries.count
             effects.records = entries.keys.filter { topics.contains($0.partition.topic) }.map {
                 .snapshot($0, nil)
             }

@@ -33,6 +33,7 @@ public final class TransactionMachine: CoordinatorMachine {
     /// Requests that waited for a transaction's markers and can now be handled. They are stored in reverse
     /// order, so the last element runs next.
     private var resumed: [ParkableRequest] = []
+    public private(set) var workCount = 0
 
     public init(_ settings: TransactionSettings) { self.settings = settings }
 
@@ -185,8 +186,9 @@ public final class TransactionMachine: CoordinatorMachine {
     func schedule(_ timer: TransactionTimer, at deadline: Int64) { deadlines.add(timer, at: deadline) }
 
     public func loaded(_ now: CoordinatorMoment, _ effects: inout Effects) {
-        for id in entries.keys.sorted() {
-            guard let entry = entries[id], entry.transaction.state.isPrepared else { continue }
+        workCount += entries.count
+        let prepared = entries.filter { $0.value.transaction.state.isPrepared }
+        for (id, entry) in prepared.sorted(by: { $0.key < $1.key }) {
             // The log does not say which markers were written before the restart, so write all of them again.
             if entry.unmarked.isEmpty {
                 deadlines.add(.completion(id), at: now.monotonicMilliseconds)
@@ -213,22 +215,28 @@ public final class TransactionMachine: CoordinatorMachine {
             }
             return true
         }
-        if let id = silent.popLast() {
+        // Timers come first, because the removal of expired IDs can take many turns.
+        guard let due = deadlines.takeDue(now.monotonicMilliseconds) else {
+            guard let id = silent.popLast() else { return false }
             if let transaction = entries[id]?.transaction, isSilent(transaction, now) {
                 effects.records.append(.forgotten(id))
             }
             return true
         }
-        guard let due = deadlines.takeDue(now.monotonicMilliseconds) else { return false }
         switch due.element {
         case .completion(let id): completeIfMarked(id, now, &effects)
         case .markerWaitTimeout(let id): refuseExpiredRequests(id, now, &effects)
         case .timeouts:
+            workCount += open.count
             overdue = open.filter { entries[$0].map { isOverdue($0.transaction, now) } ?? false }.sorted(
                 by: >)
             deadlines.add(.timeouts, at: now.deadline(after: settings.timeoutCheck))
         case .expiration:
-            silent = entries.values.map(\.transaction).filter { isSilent($0, now) }.map(\.id).sorted(by: >)
+            if silent.isEmpty {
+                workCount += entries.count
+                silent = entries.compactMap { isSilent($0.value.transaction, now) ? $0.key : nil }.sorted(
+                    by: >)
+            }
             deadlines.add(.expiration, at: now.deadline(after: settings.expirationCheck))
         }
         return true

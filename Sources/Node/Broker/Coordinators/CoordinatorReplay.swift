@@ -38,8 +38,8 @@ struct CoordinatorReplay {
     private let decompressor = Decompressor()
     private var buffer = IOBuffer.forJob(byteCount: 64 << 10)
 
-    /// How many bytes are read in one go, where the first batch is not larger.
-    private static let pieceByteCount = 1 << 20
+    /// How many bytes are read in one go, where the first batch is not larger: up to 1,000 offsets.
+    private static let pieceByteCount = 64 << 10
 
     /// Finds the next piece of the log, which `read` can then read without waiting for the disk.
     func nextPiece(of leader: LeaderReplica, _ access: DiskAccess) throws(ReplicaError) -> LogSlice? {

@@ -24,6 +24,8 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     private var armed: (deadline: UInt64, timer: TimerID)?
     private var began: UInt64
     private var isOver = false
+    /// The timer has fired, and its work waits for a slice.
+    private var isFiring = false
     /// The number of times that the state was loaded, so that work begun before a reload is recognized.
     private(set) var life = 0
 
@@ -68,19 +70,36 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     /// The partition's leader epoch; nil if this broker does not lead it.
     var leaderEpoch: LeaderEpoch? { try? core.leader(of: partition).leaderEpoch }
 
-    // MARK: Loading
-
-    private func loadSoon() {
-        _ = core.lane.submit { [self] in load() }
+    /// Runs `body`, and returns its work in the units of `SlicedWork`.
+    private func countWork(_ body: () -> Void) -> Int {
+        let before = runtime.workCount + replay.recordCount
+        body()
+        // A reload resets both counts.
+        return max(runtime.workCount + replay.recordCount - before, 0)
     }
 
-    private func load() {
+    // MARK: Loading
+
+    private func loadSoon(hasWaitedForDisk: Bool = false) {
+        core.background.add { [self] in countWork { load(hasWaitedForDisk: hasWaitedForDisk) } }
+    }
+
+    private func load(hasWaitedForDisk: Bool) {
         guard !isOver, runtime.stage == .loading else { return }
         let find = { [self] (access: DiskAccess) throws(ReplicaError) -> Piece in
             let leader = try core.leader(of: partition)
             return (leader, try replay.nextPiece(of: leader, access))
         }
-        core.coldReads.complete(find) { [self] in replayPiece($0) }
+        var isInSlice = true
+        core.coldReads.complete(find) { [self] piece in
+            // Pieces of many coordinators can arrive from the disk in one turn, so each queues again. Only
+            // once, because its pages may be evicted meanwhile.
+            if !isInSlice, !hasWaitedForDisk, case .success = piece {
+                return loadSoon(hasWaitedForDisk: true)
+            }
+            replayPiece(piece)
+        }
+        isInSlice = false
     }
 
     private typealias Piece = (leader: LeaderReplica, slice: LogSlice?)
@@ -115,7 +134,11 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
         let (leader, slice) = try piece.mapError(CoordinatorReplayError.replica).get()
         guard try replay.read(slice, of: leader, into: runtime.machine) else {
             // Without a piece, the rest of the log waits to be written, which a roll can delay.
-            if slice == nil { core.lane.schedule(afterMilliseconds: 1, load) } else { loadSoon() }
+            if slice == nil {
+                core.lane.schedule(afterMilliseconds: 1) { [self] in loadSoon() }
+            } else {
+                loadSoon()
+            }
             return false
         }
         // Requests are served only from state that a crash cannot take back.
@@ -199,7 +222,7 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     // MARK: Time
 
     private func arm() {
-        guard !isOver, let next = runtime.nextDeadline else { return }
+        guard !isOver, !isFiring, let next = runtime.nextDeadline else { return }
         let moment = UInt64.nanoseconds(milliseconds: next)
         if let armed {
             if armed.deadline <= moment { return }
@@ -210,8 +233,12 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
 
     func timerFired(_ tag: UInt64) {
         armed = nil
-        if isOver { return }
-        runtime.fireTimers(now)
-        arm()
+        isFiring = true
+        core.foreground.run { [self] in
+            isFiring = false
+            if isOver { return 0 }
+            defer { arm() }
+            return countWork { runtime.fireTimers(now, workLimit: SlicedWork.sliceBudget) }
+        }
     }
 }

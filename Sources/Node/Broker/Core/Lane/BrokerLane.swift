@@ -166,6 +166,8 @@ final class BrokerLane: @unchecked Sendable {
         core.coldReads.end()
         for service in services { service.close() }
         wokenFetches.removeAll()
+        core.foreground.end()
+        core.background.end()
         memory.close()
     }
 

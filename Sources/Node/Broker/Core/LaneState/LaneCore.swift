@@ -24,6 +24,10 @@ final class LaneCore: @unchecked Sendable {
     let peers: PeerLinks
     let metrics: LaneMetrics
     let coldReads: ColdReads
+    /// For work that clients wait for.
+    let foreground: SlicedWork
+    /// For long jobs. They have a queue and a budget of their own, so that requests do not wait behind them.
+    let background: SlicedWork
     private(set) var metadata = MetadataImage()
     /// The offset after the last metadata record that `metadata` includes.
     private(set) var metadataOffset = Offset.zero
@@ -49,6 +53,8 @@ final class LaneCore: @unchecked Sendable {
         self.peers = peers
         metrics = LaneMetrics(topicNumbers, timeSource: lane.timeSource)
         coldReads = ColdReads(lane, coldReader, metrics)
+        foreground = SlicedWork(lane)
+        background = SlicedWork(lane)
         lostBrokers = LostBrokers(lane)
         self.logger = logger.named("broker")
         settings = configuration.settings

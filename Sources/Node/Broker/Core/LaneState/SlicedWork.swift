@@ -1,0 +1,63 @@
+internal import Base
+internal import Transport
+
+/// Spreads work over the turns of a lane, so that requests and heartbeats are served in between.
+///
+/// Slices run in order, until the turn's budget is spent. Work is counted instead of timed, which keeps
+/// simulations deterministic. One unit is a record, an offset or a similar item of a few microseconds.
+final class SlicedWork: @unchecked Sendable {
+    // @unchecked: touched on its lane only.
+
+    /// Returns the units of work that it has done.
+    typealias Slice = () -> Int
+
+    /// Several milliseconds. The last slice of a turn may exceed it.
+    static let turnBudget = 1_000
+    /// The work that a slice should aim for, and that is not worth handing to another thread.
+    static let sliceBudget = 250
+
+    private let lane: Lane
+    /// Has at most one slice for each coordinator, duty and request in flight.
+    private var waiting = Backlog<Slice>()
+    private var spent = (turn: 0, units: 0)
+    private var isScheduled = false
+    private var hasEnded = false
+
+    init(_ lane: Lane) { self.lane = lane }
+
+    /// Runs a slice at once if none waits and the turn has budget left, and otherwise later.
+    func run(_ slice: @escaping Slice) {
+        if waiting.isEmpty && hasBudget() { perform(slice) } else { add(slice) }
+    }
+
+    /// Runs a slice after this call has returned, unless the lane ends first.
+    func add(_ slice: @escaping Slice) {
+        if hasEnded { return }
+        waiting.append(slice)
+        if !isScheduled { schedule() }
+    }
+
+    /// Drops the slices that wait, because they hold the lane.
+    func end() {
+        hasEnded = true
+        _ = exchange(&waiting, with: Backlog())
+    }
+
+    private func hasBudget() -> Bool {
+        let turn = lane.counters.turns.value
+        if turn != spent.turn { spent = (turn, 0) }
+        return spent.units < Self.turnBudget
+    }
+
+    private func perform(_ slice: Slice) {
+        let units = slice()
+        spent.units += max(units, 1)
+    }
+
+    private func schedule() {
+        isScheduled = lane.submit { [self] in
+            while hasBudget(), let slice = waiting.removeFirst() { perform(slice) }
+            if waiting.isEmpty { isScheduled = false } else { schedule() }
+        }
+    }
+}
