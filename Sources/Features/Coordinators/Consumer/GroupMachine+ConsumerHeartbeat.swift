@@ -245,12 +245,14 @@ extension GroupMachine {
         if isDue || group.hasStaleTopics {
             updatePatterns(&draft, now)
             let hasChanged = draft.updateTopics(environment)
+            workCount += draft.topics.count
             if hasChanged || isNewSubscription || draft.epoch == 0 { draft.bump() }
             group.hasStaleTopics = false
             group.changedNames = []
         }
         if draft.epoch > draft.targetEpoch && mayAssign(group, now) {
             draft.assign(settings.consumerAssignors)
+            workCount += draft.topics.values.reduce(group.members.count) { $0 + Int($1.partitionCount) }
             group.lastAssignment = now.monotonicMilliseconds
         }
     }

@@ -12,7 +12,7 @@ extension GroupMachine {
         if draft.patterns[pattern] != nil { return }
         do throws(PatternError) {
             var compiled = try TopicPattern(pattern)
-            let names = try compiled.matches(among: environment.topicNames)
+            let names = try compiled.matches(among: countedTopicNames())
             draft.setPattern(
                 pattern, names, version: environment.version, timestamp: now.wallClockMilliseconds)
         } catch {
@@ -20,6 +20,12 @@ extension GroupMachine {
                 .invalidRegularExpression,
                 "SubscribedTopicRegex `\(pattern)` is not a valid regular expression: \(error).")
         }
+    }
+
+    private func countedTopicNames() -> [String] {
+        let names = environment.topicNames
+        workCount += names.count
+        return names
     }
 
     /// Matches the group's regular expressions against the topics that have changed, and deletes the
@@ -37,11 +43,12 @@ extension GroupMachine {
             var names = known ?? []
             if known != nil, let changed = draft.group.changedNames {
                 for name in changed.joined() {
+                    workCount += 1
                     let matches = environment.topic(named: name) != nil && compiled.matches(name)
                     if matches { names.insert(name) } else { names.remove(name) }
                 }
             } else {
-                guard let all = try? compiled.matches(among: environment.topicNames) else { continue }
+                guard let all = try? compiled.matches(among: countedTopicNames()) else { continue }
                 names = all
             }
             guard names != known else { continue }

@@ -33,6 +33,7 @@ extension GroupMachine {
     private static let classicType = "classic"
 
     func list(states: [String], types: [String]) -> ListGroupsResponse {
+        workCount += groupCount
         let wantedStates = NameSet(states.map { $0.lowercased() })
         let wantedTypes = NameSet(types.map { $0.lowercased() })
         var listed = listConsumerGroups(states: wantedStates, types: wantedTypes)

@@ -189,6 +189,13 @@ public final class GroupMachine: CoordinatorMachine {
 
     // MARK: Requests
 
+    public func isCostly(_ request: GroupRequest) -> Bool {
+        switch request {
+        case .join, .leave, .consumerHeartbeat, .shareHeartbeat, .list, .delete, .forgetTopics: true
+        default: false
+        }
+    }
+
     public func handle(
         _ request: GroupRequest, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects

@@ -51,6 +51,7 @@ extension GroupMachine {
     /// Deletes all groups' offsets of the named topics, if these were deleted or recreated.
     func forgetTopics(_ names: NameSet, _ effects: inout Effects) {
         effects.isAtomic = false
+        workCount += groupCount
         for id in (Array(groups.keys) + consumerGroups.keys).sorted() {
             let topics = offsets.topics(of: id)
             for name in topics.keys(among: names).sorted() {

@@ -133,6 +133,10 @@ public protocol CoordinatorMachine: AnyObject, SendableMetatype {
 
     // MARK: Running
 
+    /// Whether the work for a request may be much larger than the request. A burst of such requests is spread
+    /// over several turns of the lane.
+    func isCostly(_ request: Request) -> Bool
+
     /// Handles a request by adding records, responses and orders to `effects`.
     ///
     /// - Parameter random: 128 random bits for unique names, such as member IDs.

@@ -108,6 +108,7 @@ extension GroupMachine {
         if counts != group.topics(in: environment) { records.append(topicsRecord(counts, of: group)) }
         let previous = group.members.mapValues(\.assigned).merging(group.target.partitions) { $1 }
         group.target = (metadata.epoch, ShareAssignment.assign(topics, to: subscriptions, previous: previous))
+        workCount += topics.reduce(0) { $0 + subscriptions.count + Int($1.partitionCount) }
         // The log may refuse the records, so the next heartbeat checks again.
         group.checkedVersion = records.isEmpty ? environment.version : nil
         return records

@@ -95,6 +95,10 @@ public final class ShareStateMachine: CoordinatorMachine {
 
     // MARK: Requests
 
+    public func isCostly(_ request: ShareStateRequest) -> Bool {
+        if case .forgetTopics = request { true } else { false }
+    }
+
     public func handle(
         _ request: ShareStateRequest, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects

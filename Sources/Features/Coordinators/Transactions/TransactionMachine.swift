@@ -92,6 +92,8 @@ public final class TransactionMachine: CoordinatorMachine {
 
     // MARK: Requests
 
+    public func isCostly(_ request: TransactionRequest) -> Bool { false }
+
     public func handle(
         _ request: TransactionRequest, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects

@@ -26,6 +26,8 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     private var isOver = false
     /// The timer has fired, and its work waits for a slice.
     private var isFiring = false
+    /// The requests that wait for a slice. Later ones queue behind them, to keep the order.
+    private var queuedCount = 0
     /// The number of times that the state was loaded, so that work begun before a reload is recognized.
     private(set) var life = 0
 
@@ -173,28 +175,36 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
 
     /// - Parameters:
     ///   - needsName: whether the request may need a random ID for a new member.
+    ///   - verification: for a request that adds to a transaction confirmed by the transaction coordinator.
     ///   - reply: called once, on this lane.
     func submit(
         _ request: Machine.Request, needsName: Bool = false,
+        verifiedBy verification: TransactionVerification.Requirement = .none,
         reply: @escaping (Machine.Request.Response) -> Void
+    ) {
+        guard queuedCount > 0 || isActive && machine.isCostly(request) else {
+            return serve(request, needsName: needsName, verification, reply)
+        }
+        queuedCount += 1
+        core.foreground.run { [self] in
+            queuedCount -= 1
+            return countWork { serve(request, needsName: needsName, verification, reply) }
+        }
+    }
+
+    private func serve(
+        _ request: Machine.Request, needsName: Bool, _ verification: TransactionVerification.Requirement,
+        _ reply: @escaping (Machine.Request.Response) -> Void
     ) {
         var random = UniqueID.zero
         if needsName {
             let (high, low) = SystemRandom.identifier()
             random = UniqueID(high: high, low: low)
         }
-        runtime.submit(request, random: random, now, reply: reply)
-        arm()
-    }
-
-    /// As `submit`, for a request that adds to a transaction confirmed by the transaction coordinator.
-    func submit(
-        _ request: Machine.Request, verifiedBy verification: TransactionVerification.Requirement,
-        reply: @escaping (Machine.Request.Response) -> Void
-    ) {
         log.verification = verification
-        submit(request, reply: reply)
+        runtime.submit(request, random: random, now, reply: reply)
         log.verification = .none
+        arm()
     }
 
     private func appendFinished(_ error: ReplicaError?) {
