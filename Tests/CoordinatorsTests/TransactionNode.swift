@@ -130,7 +130,7 @@ extension TransactionNode.Answer {
     var described: DescribeTransactionsResponse.TransactionState? {
         if case .described(let value) = value { value } else { nil }
     }
-    var listed: ListTransactionsResponse? { if case .listed(let value) = value { value } else { nil } }
+    var listed: TransactionListing? { if case .listed(let value) = value { value } else { nil } }
 
     /// The first code of whatever was answered.
     var code: ErrorCode? {

@@ -1,8 +1,8 @@
 internal import Base
-internal import KafkaProtocol
+public import KafkaProtocol
 internal import RecordFormat
 
-/// Handling of DescribeTransactions and ListTransactions.
+/// Handling of DescribeTransactions.
 extension TransactionMachine {
     func describe(_ id: String) -> DescribeTransactionsResponse.TransactionState {
         guard !id.isEmpty else {
@@ -21,8 +21,21 @@ extension TransactionMachine {
                 DescribeTransactionsResponse.TopicData(topic: $0.topic, partitions: $0.partitions)
             })
     }
+}
 
-    func list(_ filter: TransactionFilter, _ now: CoordinatorMoment) -> ListTransactionsResponse {
+/// A snapshot of a coordinator's transactions for ListTransactions. Taking it copies nothing, and any thread
+/// can evaluate it.
+public struct TransactionListing: Sendable {
+    public internal(set) var errorCode = ErrorCode.none
+    var entries: NameDictionary<TransactionMachine.Entry> = [:]
+    var filter = TransactionFilter()
+    var now = CoordinatorMoment(monotonicMilliseconds: 0, wallClockMilliseconds: 0)
+
+    /// The number of transactional IDs before filtering.
+    public var count: Int { entries.count }
+
+    /// The transactions that match the filter, sorted by ID.
+    public func states() -> [ListTransactionsResponse.TransactionState] {
         let wanted = entries.values.map(\.transaction).filter { transaction in
             if !filter.states.isEmpty && !filter.states.contains(transaction.state) { return false }
             if !filter.producerIDs.isEmpty && !filter.producerIDs.contains(transaction.producerID) {
@@ -32,10 +45,9 @@ extension TransactionMachine {
             return transaction.startTimestamp >= 0
                 && now.age(of: transaction.startTimestamp) > duration
         }
-        return ListTransactionsResponse(
-            transactionStates: wanted.sorted { $0.id < $1.id }.map {
-                ListTransactionsResponse.TransactionState(
-                    transactionalID: $0.id, producerID: $0.producerID, transactionState: $0.state.name)
-            })
+        return wanted.sorted { $0.id < $1.id }.map {
+            ListTransactionsResponse.TransactionState(
+                transactionalID: $0.id, producerID: $0.producerID, transactionState: $0.state.name)
+        }
     }
 }

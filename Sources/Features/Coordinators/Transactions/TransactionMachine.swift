@@ -139,7 +139,7 @@ public final class TransactionMachine: CoordinatorMachine {
             marked(id, producer, partitions, now, &effects)
             return .marked
         case .describe(let id): return .described(describe(id))
-        case .list(let filter): return .listed(list(filter, now))
+        case .list(let filter): return .listed(TransactionListing(entries: entries, filter: filter, now: now))
         }
     }
 

@@ -29,7 +29,7 @@ public enum TransactionRequest: CoordinatorRequest {
         case .describe(let id):
             return .described(
                 DescribeTransactionsResponse.TransactionState(errorCode: code, transactionalID: id))
-        case .list: return .listed(ListTransactionsResponse(errorCode: code))
+        case .list: return .listed(TransactionListing(errorCode: code))
         }
     }
 }
@@ -76,7 +76,7 @@ public enum TransactionResponse: Sendable {
     case producerIDNeeded
     case marked
     case described(DescribeTransactionsResponse.TransactionState)
-    case listed(ListTransactionsResponse)
+    case listed(TransactionListing)
 }
 
 /// The coordinator's instruction to the broker to write a transaction's commit or abort marker to each of the

@@ -53,37 +53,49 @@ enum TransactionDescriptionHandlers {
         }
         filter.producerIDs = Set(request.producerIDFilters.map(ProducerID.init(_:)))
         filter.durationMilliseconds = request.durationFilter >= 0 ? request.durationFilter : nil
-        context.transactions.askAll(.list(filter)) { answers in
-            var response = ListTransactionsResponse(unknownStateFilters: unknown)
-            for case .listed(let part) in answers {
+        context.transactions.askAll(.list(filter)) { [unknown] answers in
+            let parts = answers.compactMap { answer -> TransactionListing? in
                 // Those that are kept elsewhere are listed there.
-                if part.errorCode != .none && part.errorCode != .notCoordinator {
-                    response.errorCode = part.errorCode
+                guard case .listed(let part) = answer, part.errorCode != .notCoordinator else { return nil }
+                return part
+            }
+            if let failed = parts.last(where: { $0.errorCode != .none }) {
+                return context.respond(
+                    ListTransactionsResponse(errorCode: failed.errorCode, unknownStateFilters: unknown))
+            }
+            let allows = context.permission(.describe, .transactionalID)
+            context.respond(itemCount: parts.reduce(0) { $0 + $1.count }) { () -> ListTransactionsResponse in
+                do throws(PatternError) {
+                    let states = try matching(request.transactionalIDPattern ?? "", in: parts, allows)
+                    return ListTransactionsResponse(unknownStateFilters: unknown, transactionStates: states)
+                } catch {
+                    context.broker.perform { _ in
+                        context.logRefusal("pattern of transactional IDs refused") {
+                            [LogField("reason", error)]
+                        }
+                    }
+                    return ListTransactionsResponse(errorCode: .invalidRegularExpression)
                 }
-                response.transactionStates += part.transactionStates
             }
-            if response.errorCode != .none { response.transactionStates = [] }
-            response.transactionStates.removeAll {
-                !context.allows(.describe, .transactionalID, $0.transactionalID, isNoted: false)
-            }
-            context.respond(matching(request.transactionalIDPattern, in: response, context))
         }
     }
 
-    /// Keeps the transactions whose whole ID matches a regular expression, if there is one (KIP-1152).
+    /// The allowed transactions whose whole ID matches a regular expression, unless that is empty (KIP-1152).
     private static func matching(
-        _ pattern: String?, in response: ListTransactionsResponse, _ context: RequestContext
-    ) -> ListTransactionsResponse {
-        guard let pattern, !pattern.isEmpty else { return response }
-        do throws(PatternError) {
-            var compiled = try TopicPattern(pattern)
-            let ids = try compiled.matches(among: response.transactionStates.map(\.transactionalID))
-            var result = response
-            result.transactionStates.removeAll { !ids.contains($0.transactionalID) }
-            return result
-        } catch {
-            context.logRefusal("pattern of transactional IDs refused") { [LogField("reason", error)] }
-            return ListTransactionsResponse(errorCode: .invalidRegularExpression)
+        _ pattern: String, in parts: [TransactionListing], _ allows: (String) -> Bool
+    ) throws(PatternError) -> [ListTransactionsResponse.TransactionState] {
+        let states = parts.flatMap { $0.states() }.filter { allows($0.transactionalID) }
+        if pattern.isEmpty { return states }
+        let compiled = try TopicPattern(pattern)
+        var ids: NameSet = []
+        for start in stride(from: 0, to: states.count, by: idsPerMatch) {
+            var fresh = compiled
+            ids.formUnion(
+                try fresh.matches(among: states[start...].prefix(idsPerMatch).map(\.transactionalID)))
         }
+        return states.filter { ids.contains($0.transactionalID) }
     }
+
+    /// A pattern's limit of steps applies to so many IDs. With a million, the simplest one would exceed it.
+    private static let idsPerMatch = 50_000
 }

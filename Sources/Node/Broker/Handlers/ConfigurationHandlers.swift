@@ -24,6 +24,8 @@ enum ConfigurationHandlers {
     // MARK: DescribeConfigs
 
     private typealias Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
+    /// Lists the settings of a resource from a snapshot, on any thread.
+    private typealias Listing = @Sendable () -> [Entry]
 
     private static func describe(_ request: DescribeConfigsRequest, _ context: RequestContext) {
         // A request that names a resource a million times must not get its settings a million times.
@@ -31,15 +33,16 @@ enum ConfigurationHandlers {
         let resources = request.resources.filter {
             known.insert(["\($0.resourceType)", $0.resourceName]).inserted
         }
+        var listings: [Int: Listing] = [:]
         var response = DescribeConfigsResponse(
-            results: resources.map { resource in
+            results: resources.enumerated().map { number, resource in
                 var result = DescribeConfigsResponse.DescribeConfigsResult(
                     errorMessage: nil, resourceType: resource.resourceType,
                     resourceName: resource.resourceName)
                 do throws(CommandRefusal) {
                     try checkAccess(
                         .describeConfigurations, resource.resourceType, resource.resourceName, context)
-                    result.configs = try entries(resource, request, context)
+                    listings[number] = try listing(resource, request, context)
                     result.unknownTaggedFields = DeadLetterAccess.fields(of: resource, in: request, context)
                 } catch {
                     result.errorCode = error.code
@@ -55,7 +58,17 @@ enum ConfigurationHandlers {
             response.unknownTaggedFields.append(
                 UnreadableSettingsField.make(text: UnreadableSettings.text(context)))
         }
-        context.respond(response)
+        context.respond(itemCount: listings.count * SettingTable.topicSettings.count) {
+            [response, listings] () -> DescribeConfigsResponse in
+            var response = response
+            for (number, list) in listings {
+                let wanted = Set(resources[number].configurationKeys ?? [])
+                response.results[number].configs = list().filter {
+                    wanted.isEmpty || wanted.contains($0.name)
+                }
+            }
+            return response
+        }
     }
 
     /// Refuses resources whose settings the caller may not describe or alter. Those of brokers and client
@@ -81,18 +94,21 @@ enum ConfigurationHandlers {
         if !isAllowed { throw CommandRefusal(code, context.denial(of: operation, on: resource)) }
     }
 
-    private static func entries(
+    private static func listing(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource, _ request: DescribeConfigsRequest,
         _ context: RequestContext
-    ) throws(CommandRefusal) -> [Entry] {
+    ) throws(CommandRefusal) -> Listing {
         let name = resource.resourceName
         let core = context.core
-        let entries: [Entry]
+        let (settings, version) = (core.settings, context.version)
         switch ConfigurationResourceType(rawValue: resource.resourceType) {
         case .topic:
-            entries = reports(core.topicSettings(try topic(name, core)).reports(), request, context)
+            let (image, configurations) = (try topic(name, core), core.metadata.configurations)
+            return {
+                reports(configurations.settings(of: image, broker: settings).reports(), request, version)
+            }
         case .broker where name.isEmpty:
-            entries = reports(core.settings.reportsForAllBrokers(), request, context)
+            return { reports(settings.reportsForAllBrokers(), request, version) }
         case .broker:
             let own = context.core.nodeID
             guard Int32(name) == own else {
@@ -101,13 +117,15 @@ enum ConfigurationHandlers {
                     "this is broker \(own); ask broker \(name) for its settings, or leave the name empty "
                         + "for those of all brokers")
             }
-            entries = reports(core.settings.reports(), request, context)
+            return { reports(settings.reports(), request, version) }
         case .clientMetrics where name.isEmpty, .group where name.isEmpty:
             throw CommandRefusal(.invalidRequest, "the resource has no name")
         case .clientMetrics:
-            entries = ofSubscription(name, request, core)
+            let own = core.metadata.configurations[ConfigurationResource(.clientMetrics, name)]
+            return { ofSubscription(own, request) }
         case .group:
-            entries = ofGroup(name, request, core)
+            let own = core.metadata.configurations[ConfigurationResource(.group, name)]
+            return { ofGroup(own, request, settings) }
         case .brokerLogger:
             throw CommandRefusal(
                 .invalidRequest, "there are no loggers with levels of their own; set dmq.log.level")
@@ -115,9 +133,6 @@ enum ConfigurationHandlers {
             throw CommandRefusal(
                 .invalidRequest, "resource type \(resource.resourceType) is not known")
         }
-        guard let keys = resource.configurationKeys, !keys.isEmpty else { return entries }
-        let wanted = Set(keys)
-        return entries.filter { wanted.contains($0.name) }
     }
 
     private static func topic(_ name: String, _ core: LaneCore) throws(CommandRefusal) -> TopicImage {
@@ -131,7 +146,7 @@ enum ConfigurationHandlers {
     }
 
     private static func reports(
-        _ reports: [SettingReport], _ request: DescribeConfigsRequest, _ context: RequestContext
+        _ reports: [SettingReport], _ request: DescribeConfigsRequest, _ version: Int16
     ) -> [Entry] {
         reports.map { report in
             var entry = Entry(
@@ -139,7 +154,7 @@ enum ConfigurationHandlers {
                 configSource: report.source.rawValue, isSensitive: report.isSensitive,
                 configType: report.descriptor.type.rawValue,
                 documentation: request.includeDocumentation ? report.descriptor.meaning : nil)
-            if context.version == 0 { entry.isDefault = report.isDefault }
+            if version == 0 { entry.isDefault = report.isDefault }
             if request.includeSynonyms {
                 entry.synonyms = report.synonyms.map {
                     DescribeConfigsResponse.DescribeConfigsSynonym(
@@ -156,10 +171,9 @@ enum ConfigurationHandlers {
 
     /// All settings of a subscription to client metrics, and any others that the first release has stored.
     private static func ofSubscription(
-        _ name: String, _ request: DescribeConfigsRequest, _ core: LaneCore
+        _ own: [String: String], _ request: DescribeConfigsRequest
     ) -> [Entry] {
-        let own = core.metadata.configurations[ConfigurationResource(.clientMetrics, name)]
-        return Set(ClientMetricsSettings.all.map(\.name) + own.keys).sorted().map { key in
+        Set(ClientMetricsSettings.all.map(\.name) + own.keys).sorted().map { key in
             let setting = ClientMetricsSettings.descriptor(key)
             return Entry(
                 name: key, value: own[key] ?? setting?.defaultText,
@@ -171,13 +185,12 @@ enum ConfigurationHandlers {
 
     /// All settings that a group may have.
     private static func ofGroup(
-        _ id: String, _ request: DescribeConfigsRequest, _ core: LaneCore
+        _ own: [String: String], _ request: DescribeConfigsRequest, _ settings: SettingValues
     ) -> [Entry] {
-        let own = core.metadata.configurations[ConfigurationResource(.group, id)]
-        return GroupSetting.all.map { setting in
+        GroupSetting.all.map { setting in
             let value = own[setting.name]
             return Entry(
-                name: setting.name, value: value ?? setting.standard(core.settings),
+                name: setting.name, value: value ?? setting.standard(settings),
                 configSource: value == nil ? SettingSource.defaults.rawValue : groupSource,
                 configType: setting.type.rawValue,
                 documentation: request.includeDocumentation ? setting.meaning : nil)

@@ -200,8 +200,14 @@ extension SettingValues {
 extension MetadataImage {
     /// The settings of a topic, with the broker's as defaults.
     func settings(of topic: TopicImage, broker: SettingValues) -> TopicSettingValues {
+        configurations.settings(of: topic, broker: broker)
+    }
+}
+
+extension ConfigurationsImage {
+    func settings(of topic: TopicImage, broker: SettingValues) -> TopicSettingValues {
         TopicSettingValues(
-            broker: broker, own: configurations[.topic(topic.name)],
+            broker: broker, own: self[.topic(topic.name)],
             replicationFactor: max(topic.partitions.first?.replicas.count ?? 1, 1))
     }
 }

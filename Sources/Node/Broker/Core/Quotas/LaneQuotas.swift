@@ -76,7 +76,12 @@ final class LaneQuotas {
     func endWork(_ began: UInt64?, _ caller: Caller) {
         guard let began else { return }
         let now = timeSource.monotonicNanoseconds()
-        quotas(of: caller, now: now).request?.meter.record(now &- began, now: now)
+        count(nanoseconds: now &- began, for: caller, now: now)
+    }
+
+    /// Counts time that any thread has worked for the caller.
+    func count(nanoseconds: UInt64, for caller: Caller, now: UInt64) {
+        if measuresTime { quotas(of: caller, now: now).request?.meter.record(nanoseconds, now: now) }
     }
 
     /// Does work for a request, and counts its time against the caller's quota.

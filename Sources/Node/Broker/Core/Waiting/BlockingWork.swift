@@ -37,5 +37,7 @@ enum BlockingResource: Hashable, Sendable {
     case schemaChecks
     /// The processor, for validating the records of a lane's partitions.
     case recordChecks(lane: Int)
+    /// The processor, for large responses and sums over snapshots.
+    case listings
     case certificates
 }

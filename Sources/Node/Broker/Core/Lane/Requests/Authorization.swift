@@ -23,6 +23,16 @@ extension RequestContext {
         return false
     }
 
+    /// As `allows`, for any thread: decides by the ACLs of this moment, and notes no denials.
+    func permission(_ operation: AccessOperation, _ type: ResourceType) -> @Sendable (String) -> Bool {
+        guard let policy = broker.accessPolicy else { return { _ in true } }
+        return { [list = core.metadata.accessControl.list, caller] name in
+            list.allows(
+                operation, on: type, name, to: caller.principal, former: caller.formerPrincipal,
+                from: caller.host, policy)
+        }
+    }
+
     func allowsOnCluster(_ operation: AccessOperation, isNoted: Bool = true) -> Bool {
         allows(operation, .cluster, ResourceType.clusterName, isNoted: isNoted)
     }

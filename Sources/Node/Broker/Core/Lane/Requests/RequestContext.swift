@@ -122,6 +122,30 @@ final class RequestContext: @unchecked Sendable {
         send(told)
     }
 
+    /// As `respond`, for a response that may be large. A worker then builds and encodes it.
+    /// - Parameters:
+    ///   - itemCount: about how many entries `build` looks at.
+    ///   - build: must read only immutable snapshots, and nothing of the lane.
+    func respond<Body: ThrottledResponse & CodedResponse & SendableMetatype>(
+        itemCount: Int, _ build: @escaping @Sendable () -> Body
+    ) {
+        guard itemCount > SlicedWork.sliceBudget, envelope == nil else { return respond(build()) }
+        let pause = broker.quotas.isActive ? pauseForQuota() : 0
+        let job = ResponseJob(header, pauseMilliseconds: pause, core.lane.timeSource)
+        ticket.hold(job, byteCount: itemCount * ResponseJob.itemByteCount)
+        broker.awaitWorker(.listings, { job.run(build) }) { [self] outcome in
+            guard let outcome else { return }
+            broker.quotas.count(nanoseconds: outcome.nanoseconds, for: caller, now: core.lane.now)
+            if let error = outcome.failure { return broker.encoder.fail(self, error) }
+            noteErrors(outcome.errorCodes)
+            if pause > 0 { connection.pauseReading(milliseconds: pause) }
+            let writer = outcome.writer
+            let bytes = writer.span
+            ticket.complete(copying: bytes.extracting(MessageWriter.lengthPrefixByteCount..<bytes.byteCount))
+            noteResponse()
+        }
+    }
+
     /// As `respond`, for a request without a response.
     func completeWithoutResponse() {
         if broker.quotas.isActive { connection.pauseReading(milliseconds: pauseForQuota()) }
@@ -139,8 +163,12 @@ final class RequestContext: @unchecked Sendable {
         // Says that there are none, and is too frequent to be asked.
         if Body.self == ProduceAcknowledgement.self { return }
         guard let coded = body as? any CodedResponse else { return }
-        core.metrics.noteErrors(UInt8(truncatingIfNeeded: header.rawAPIKey), coded.errorCodes)
-        span?.noteErrors(coded.errorCodes)
+        noteErrors(coded.errorCodes)
+    }
+
+    private func noteErrors(_ codes: [ErrorCode]) {
+        core.metrics.noteErrors(UInt8(truncatingIfNeeded: header.rawAPIKey), codes)
+        span?.noteErrors(codes)
     }
 
     /// Counts a produce request, and reads no further one while its client is over the quota.

@@ -16,6 +16,14 @@ final class ResponseEncoder {
 
     init(_ logger: Logger) { self.logger = logger }
 
+    /// Ends the connection of a request whose response cannot be encoded.
+    func fail(_ context: RequestContext, _ error: ProtocolError) {
+        logger.log(
+            .error, "response not encoded",
+            [LogField("request", context.header.name), LogField("reason", error)])
+        context.connection.close(because: "its response could not be encoded")
+    }
+
     /// Encodes a response and hands it to `send`, together with the places where record batches belong.
     func encode<Body: ResponseMessage>(
         _ body: Body, for context: RequestContext, _ send: (RawSpan, [Splice]) -> Void
@@ -29,10 +37,7 @@ final class ResponseEncoder {
             let bytes = own.span
             send(bytes.extracting(MessageWriter.lengthPrefixByteCount..<bytes.byteCount), own.splices)
         } catch {
-            logger.log(
-                .error, "response not encoded",
-                [LogField("request", context.header.name), LogField("reason", error)])
-            context.connection.close(because: "its response could not be encoded")
+            fail(context, error)
         }
         if own.totalByteCount <= Self.keptByteCount {
             own.removeAll()
