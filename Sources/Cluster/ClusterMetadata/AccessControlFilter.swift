@@ -51,6 +51,9 @@ public struct AccessControlFilter: Hashable, Sendable {
         return nil
     }
 
+    /// The resource name that all selected entries have; nil if they may differ.
+    var exactName: String? { patternType == Self.matchingPattern ? nil : resourceName }
+
     func accepts(_ entry: AccessControlEntryRecord) -> Bool {
         (resourceType == Self.any || resourceType == entry.resourceType)
             && (operation == Self.any || operation == entry.operation)

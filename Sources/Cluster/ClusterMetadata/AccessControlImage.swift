@@ -44,6 +44,39 @@ public struct AccessControlImage: Equatable, Sendable {
         records.values.filter(filter.accepts).sorted { $0.order < $1.order }
     }
 
+    /// Returns a function that equals `matching` for these filters. One scan finds the candidates of all
+    /// filters that name a resource or a principal.
+    public func matcher(for filters: [AccessControlFilter]) -> (AccessControlFilter) ->
+        [AccessControlEntryRecord]
+    {
+        if filters.count < 2 { return matching }
+        let candidates = candidates(for: filters)
+        return { filter in
+            candidates(filter)?.filter(filter.accepts).sorted { $0.order < $1.order } ?? matching(filter)
+        }
+    }
+
+    /// The returned function gives nil for a filter that may select any entry.
+    func candidates(for filters: [AccessControlFilter]) -> (AccessControlFilter) ->
+        [AccessControlEntryRecord]?
+    {
+        var byName: NameDictionary<[AccessControlEntryRecord]> = [:]
+        var byPrincipal = byName
+        for filter in filters {
+            if let name = filter.exactName { byName[name] = [] }
+            if let principal = filter.principal { byPrincipal[principal] = [] }
+        }
+        for record in records.values {
+            byName[record.resourceName]?.append(record)
+            byPrincipal[record.principal]?.append(record)
+        }
+        return { filter in
+            let named = filter.exactName.flatMap { byName[$0] }
+            let owned = filter.principal.flatMap { byPrincipal[$0] }
+            return [named, owned].compactMap { $0 }.min { $0.count < $1.count }
+        }
+    }
+
     /// The entries that a mirror has created, sorted by ID; see `MirrorImage.ruleMark`.
     public func records(markedWith mark: UInt64) -> [AccessControlEntryRecord] {
         records.values.filter { $0.id.high == mark }.sorted { $0.id < $1.id }

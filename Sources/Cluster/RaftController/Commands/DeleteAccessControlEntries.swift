@@ -20,7 +20,8 @@ public struct DeleteAccessControlEntries: ControllerCommand {
         var removed: Set<UniqueID> = []
         var records: [MetadataRecord] = []
         var outcomes: [FilterOutcome] = []
-        // Cache the outcomes: each filter scans all entries, and a request may repeat one many times.
+        let matching = image.accessControl.matcher(for: filters)
+        // Cache the outcomes: a filter may scan all entries, and a request may repeat one many times.
         var known: [AccessControlFilter: FilterOutcome] = [:]
         for filter in filters {
             if let outcome = known[filter] {
@@ -31,7 +32,7 @@ public struct DeleteAccessControlEntries: ControllerCommand {
                 outcomes.append(.failure(CommandRefusal(.invalidRequest, problem)))
                 continue
             }
-            let found = image.accessControl.matching(filter)
+            let found = matching(filter)
             for entry in found where removed.insert(entry.id).inserted {
                 records.append(.removeAccessControlEntry(RemoveAccessControlEntryRecord(id: entry.id)))
             }

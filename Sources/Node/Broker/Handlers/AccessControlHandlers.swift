@@ -47,25 +47,30 @@ enum AccessControlHandlers {
                 DescribeACLsResponse(errorCode: refusal.code, errorMessage: refusal.message))
         }
         let relayed = RelayedRules(request, context.core.metadata)
-        let found = context.core.metadata.accessControl.matching(filter).filter {
-            isReadable($0, context) && relayed?.includes($0) != false
+        let (image, offset, version) = (
+            context.core.metadata.accessControl, context.core.metadataOffset, context.version
+        )
+        context.respond(itemCount: image.count) { () -> DescribeACLsResponse in
+            let found = image.matching(filter).filter {
+                isReadable($0, version) && relayed?.includes($0) != false
+            }
+            var response = DescribeACLsResponse(
+                errorMessage: nil,
+                resources: found.grouped { Pattern($0) }.map { pattern, entries in
+                    .init(
+                        resourceType: pattern.resourceType, resourceName: pattern.name,
+                        patternType: pattern.patternType,
+                        aCLs: entries.map {
+                            .init(
+                                principal: $0.principal, host: $0.host, operation: $0.operation,
+                                permissionType: $0.permissionType)
+                        })
+                })
+            if relayed != nil {
+                response.unknownTaggedFields = [MetadataOffsetField.make(offset)]
+            }
+            return response
         }
-        var response = DescribeACLsResponse(
-            errorMessage: nil,
-            resources: found.grouped { Pattern($0) }.map { pattern, entries in
-                .init(
-                    resourceType: pattern.resourceType, resourceName: pattern.name,
-                    patternType: pattern.patternType,
-                    aCLs: entries.map {
-                        .init(
-                            principal: $0.principal, host: $0.host, operation: $0.operation,
-                            permissionType: $0.permissionType)
-                    })
-            })
-        if relayed != nil {
-            response.unknownTaggedFields = [MetadataOffsetField.make(context.core.metadataOffset)]
-        }
-        context.respond(response)
     }
 
     private struct Pattern: Equatable {
@@ -81,8 +86,8 @@ enum AccessControlHandlers {
     }
 
     /// Whether a client can read the entry: version 0 has no prefixes.
-    private static func isReadable(_ entry: AccessControlEntryRecord, _ context: RequestContext) -> Bool {
-        context.version > 0 || entry.patternType == AccessControlEntry.Pattern.Kind.literal.rawValue
+    private static func isReadable(_ entry: AccessControlEntryRecord, _ version: Int16) -> Bool {
+        version > 0 || entry.patternType == AccessControlEntry.Pattern.Kind.literal.rawValue
     }
 
     // MARK: CreateAcls
@@ -161,7 +166,9 @@ enum AccessControlHandlers {
                         for entry in entries { note("deleted", entry, context) }
                         return .init(
                             errorMessage: nil,
-                            matchingACLs: entries.filter { isReadable($0, context) }.map { matching($0) })
+                            matchingACLs: entries.filter { isReadable($0, context.version) }.map {
+                                matching($0)
+                            })
                     }
                 }))
     }
