@@ -50,8 +50,8 @@ public final class GroupMachine: CoordinatorMachine {
             + consumerGroups.values.reduce(0) { $0 + $1.members.count }
     }
 
-    /// Calls `body` for each committed offset of each group, in no particular order.
-    public func forEachOffset(_ body: (OffsetKey, CommittedOffset) -> Void) { offsets.forEach(body) }
+    /// The committed offsets of all groups.
+    public var committedOffsets: OffsetSnapshot { offsets.snapshot }
 
     // MARK: Records
 

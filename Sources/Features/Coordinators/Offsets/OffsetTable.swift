@@ -22,6 +22,7 @@ struct OffsetTable {
 
     /// The committed offsets by group ID. Groups without offsets have no entry.
     private var groups: NameDictionary<Topics> = [:]
+    private var committedCount = 0
     /// The pending offsets of open transactions, by producer ID. Producers without any have no entry.
     private var pending: [ProducerID: [OffsetKey: Pending]] = [:]
     /// How many open transactions hold an uncommitted offset, by group ID and topic partition. An entry is
@@ -40,16 +41,7 @@ struct OffsetTable {
 
     func topics(of group: String) -> Topics { groups[group] ?? [:] }
 
-    /// Calls `body` for each committed offset, in no particular order. Pending offsets are not included.
-    func forEach(_ body: (OffsetKey, CommittedOffset) -> Void) {
-        for (group, topics) in groups {
-            for (topic, partitions) in topics {
-                for (partition, committed) in partitions {
-                    body(OffsetKey(group: group, topic: topic, partition: partition), committed)
-                }
-            }
-        }
-    }
+    var snapshot: OffsetSnapshot { OffsetSnapshot(groups: groups, count: committedCount) }
 
     func hasAny(of group: String) -> Bool { groups[group] != nil || pendingCounts[group] != nil }
 
@@ -63,10 +55,13 @@ struct OffsetTable {
 
     private mutating func store(_ key: OffsetKey, _ committed: CommittedOffset?) {
         if let committed {
-            groups[key.group, default: [:]][key.topic, default: [:]][key.partition] = committed
+            let old = groups[key.group, default: [:]][key.topic, default: [:]].updateValue(
+                committed, forKey: key.partition)
+            if old == nil { committedCount += 1 }
             return
         }
         guard groups[key.group]?[key.topic]?.removeValue(forKey: key.partition) != nil else { return }
+        committedCount -= 1
         if groups[key.group]?[key.topic]?.isEmpty == true { groups[key.group]?[key.topic] = nil }
         if groups[key.group]?.isEmpty == true { groups[key.group] = nil }
     }
@@ -141,5 +136,27 @@ struct OffsetTable {
         if left > 0 { return }
         orders[key] = nil
         if pendingCounts[key.group]?.isEmpty == true { pendingCounts[key.group] = nil }
+    }
+}
+
+/// The committed offsets of a coordinator at one moment, without pending ones. Taking a snapshot copies
+/// nothing, and any thread can read it.
+public struct OffsetSnapshot: Sendable {
+    let groups: NameDictionary<OffsetTable.Topics>
+    public let count: Int
+
+    /// Transforms each offset, in no particular order.
+    public func map<Value>(_ transform: (OffsetKey, CommittedOffset) -> Value) -> [Value] {
+        var values: [Value] = []
+        values.reserveCapacity(count)
+        for (group, topics) in groups {
+            for (topic, partitions) in topics {
+                for (partition, committed) in partitions {
+                    values.append(
+                        transform(OffsetKey(group: group, topic: topic, partition: partition), committed))
+                }
+            }
+        }
+        return values
     }
 }

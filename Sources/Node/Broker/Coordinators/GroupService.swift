@@ -33,16 +33,7 @@ final class GroupService: LaneService {
     }
 
     /// All offsets that groups have committed.
-    var positions: [GroupPosition] {
-        var result: [GroupPosition] = []
-        for machine in shards.activeMachines {
-            machine.forEachOffset { key, value in
-                let partition = TopicPartition(topic: key.topic, partition: key.partition)
-                result.append(GroupPosition(group: key.group, partition: partition, committed: value.offset))
-            }
-        }
-        return result
-    }
+    var offsets: [OffsetSnapshot] { shards.activeMachines.map(\.committedOffsets) }
 
     func settingsChanged() {
         let settings = core.settings.groups
@@ -101,4 +92,16 @@ struct GroupPosition: Sendable {
     let committed: Offset
     /// Nil if the leader has not said.
     var unread: UnreadRecords?
+}
+
+extension [OffsetSnapshot] {
+    /// Has the positions of one coordinator in memory at a time.
+    var positions: some Sequence<GroupPosition> {
+        lazy.map { snapshot -> [GroupPosition] in
+            snapshot.map { key, value in
+                let partition = TopicPartition(topic: key.topic, partition: key.partition)
+                return GroupPosition(group: key.group, partition: partition, committed: value.offset)
+            }
+        }.joined()
+    }
 }

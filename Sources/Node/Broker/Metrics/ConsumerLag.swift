@@ -34,7 +34,7 @@ public struct ConsumerLags: Sendable {
 
     init() {}
 
-    init(_ positions: [GroupPosition], now: Timestamp) {
+    init(_ positions: some Sequence<GroupPosition>, now: Timestamp) {
         var found: [Place: ConsumerLag] = [:]
         for position in positions {
             guard let unread = position.unread else {

@@ -25,12 +25,7 @@ public struct NodeMetrics: Sendable {
     init?(of node: BrokerLanes) {
         guard let status = node.status(),
             let replication = node.replicationStatus(isSorted: false),
-            let lags = BlockingCall.wait({ (done: @escaping @Sendable (ConsumerLags?) -> Void) in
-                let isSent = node.first.perform { first in
-                    first.service(ConsumerLagReader.self).read { done($0) }
-                }
-                if !isSent { done(nil) }
-            }),
+            let lags = node.first.service(ConsumerLagReader.self).read(),
             let lanes = node.gatherAndWait({ LaneSample($0) })
         else { return nil }
         self.status = status

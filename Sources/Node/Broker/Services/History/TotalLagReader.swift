@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterRules
+internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
@@ -34,20 +35,41 @@ final class TotalLagReader {
         }
         isReading = true
         broker.gatherFromAll { lane in
-            lane.service(GroupService.self).positions
+            lane.service(GroupService.self).offsets
         } done: { [self] found in
-            let positions = Array(found.joined())
-            findEnds(of: Set(positions.map(\.partition))) { [self] ends in
-                total = 0
-                for position in positions {
-                    guard let end = ends[position.partition] else { continue }
-                    total = total.addingSaturated(
-                        GroupLag.recordCount(committed: position.committed, end: end))
+            addUp(Array(found.joined()), done)
+        }
+    }
+
+    private func addUp(_ offsets: [OffsetSnapshot], _ done: @escaping (Int64) -> Void) {
+        let count = offsets.reduce(0) { $0 + $1.count }
+        compute(count, { Self.partitions(of: offsets) }) { [self] partitions in
+            findEnds(of: partitions) { [self] ends in
+                compute(count, { Self.lag(of: offsets, behind: ends) }) { [self] sum in
+                    (total, isReading, skipCount) = (sum, false, count / Self.offsetsPerCall)
+                    done(sum)
                 }
-                (isReading, skipCount) = (false, positions.count / Self.offsetsPerCall)
-                done(total)
             }
         }
+    }
+
+    private func compute<Value: Sendable>(
+        _ offsetCount: Int, _ work: @escaping @Sendable () -> Value, then: @escaping (Value) -> Void
+    ) {
+        offsetCount > SlicedWork.sliceBudget ? broker.awaitWorker(.listings, work, then) : then(work())
+    }
+
+    private static func partitions(of offsets: [OffsetSnapshot]) -> Set<TopicPartition> {
+        offsets.positions.reduce(into: Set<TopicPartition>()) { $0.insert($1.partition) }
+    }
+
+    private static func lag(of offsets: [OffsetSnapshot], behind ends: [TopicPartition: Offset]) -> Int64 {
+        var sum: Int64 = 0
+        for position in offsets.positions {
+            guard let end = ends[position.partition] else { continue }
+            sum = sum.addingSaturated(GroupLag.recordCount(committed: position.committed, end: end))
+        }
+        return sum
     }
 
     private func findEnds(

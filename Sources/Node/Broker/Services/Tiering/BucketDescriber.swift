@@ -178,21 +178,20 @@ final class BucketDescriber {
             guard let leader = try? core.leader(of: partition) else { continue }
             let (epoch, end) = (leader.leaderEpoch, leader.log.logEndOffset)
             if end == writtenEnds[number, default: .zero] { continue }
-            var offsets = GroupOffsets()
-            machine.forEachOffset { key, value in
-                offsets.all.append(
-                    GroupOffset(
-                        group: key.group, topic: key.topic, partition: key.partition, offset: value.offset,
-                        metadata: value.metadata))
-            }
+            let offsets = machine.committedOffsets
             // The offsets of a transaction count only once its marker is committed.
             let isSettled = leader.log.highWatermark == end
             let version = leader.log.highWatermark
             runningGroupCount += 1
             let (image, isCompared) = (core.metadata, compared.contains(number))
-            storage.run(.upkeep, for: core.lane) { [offsets] storage -> Bool in
+            storage.run(.upkeep, for: core.lane) { storage -> Bool in
                 let newer = try isCompared ? [:] : Self.newerOffsets(archive, number, image, storage.writer)
-                var merged = offsets
+                var merged = GroupOffsets()
+                merged.all = offsets.map { key, value in
+                    GroupOffset(
+                        group: key.group, topic: key.topic, partition: key.partition, offset: value.offset,
+                        metadata: value.metadata)
+                }
                 merged.all.removeAll { newer[$0.topicPartition] != nil }
                 merged.all += newer.values.joined()
                 try storage.writer.publish(
