@@ -260,7 +260,7 @@ final class BrokerLane: @unchecked Sendable {
         if resources.contains(.allBrokers) || resources.contains(.broker(core.nodeID)) {
             updateSettings()
             for service in services { service.settingsChanged() }
-            roles.applyAll()
+            roles.settingsChanged()
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }

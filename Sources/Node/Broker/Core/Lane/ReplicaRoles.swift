@@ -3,6 +3,7 @@ internal import ClusterMetadata
 internal import ClusterRules
 internal import RecordFormat
 internal import Replication
+internal import Settings
 
 /// Gives the replicas of a lane the roles and settings that the metadata have for them.
 final class ReplicaRoles {
@@ -14,6 +15,23 @@ final class ReplicaRoles {
     private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
     /// The working log directories that they know of, by node ID.
     private var directories: [Int32: [DirectoryID]] = [:]
+    /// The topics that a change of the broker's settings has yet to reach.
+    private var outdated: [TopicID] = []
+    /// The settings have changed again while `outdated` was worked off.
+    private var needsAnotherPass = false
+    /// Most topics have one of a few combinations of settings, and parsing them is most of the work here.
+    private var parsed: [SettingsKey: ReplicaSettings] = [:]
+
+    private struct SettingsKey: Hashable {
+        let own: [String: String]
+        let replicationFactor: Int?
+        let holdsSchemas: Bool
+    }
+
+    /// Bounds the memory if each topic has settings of its own.
+    private static let parsedLimit = 256
+    /// The work for a topic besides its partitions, in the units of `SlicedWork`.
+    private static let topicWork = 10
 
     init(_ broker: BrokerLane) {
         self.broker = broker
@@ -23,6 +41,42 @@ final class ReplicaRoles {
     }
 
     func applyAll() { for topic in core.metadata.topics.all { applyAll(topic) } }
+
+    /// Applies the broker's new settings to all replicas, over several turns if there are many.
+    func settingsChanged() {
+        parsed = [:]
+        needsAnotherPass = !outdated.isEmpty
+        if needsAnotherPass { return }
+        outdated = core.metadata.topics.all.map(\.id)
+        // The first slice never waits, so a small broker has applied the change when it confirms it.
+        _ = updateOutdated()
+    }
+
+    private func updateOutdated() -> Int {
+        var work = 0
+        while work < SlicedWork.turnBudget, let id = outdated.popLast() {
+            guard let topic = core.metadata.topics[id] else { continue }
+            applyAll(topic)
+            work += Self.topicWork + topic.partitions.count
+        }
+        if outdated.isEmpty, exchange(&needsAnotherPass, with: false) {
+            outdated = core.metadata.topics.all.map(\.id)
+        }
+        if !outdated.isEmpty { core.background.add(updateOutdated) }
+        return work
+    }
+
+    private func replicaSettings(of topic: TopicImage) -> ReplicaSettings {
+        let key = SettingsKey(
+            own: core.metadata.configurations[.topic(topic.name)],
+            replicationFactor: topic.partitions.first?.replicas.count,
+            holdsSchemas: topic.name == SchemaTopic.name)
+        if let known = parsed[key] { return known }
+        if parsed.count >= Self.parsedLimit { parsed = [:] }
+        let settings = ReplicaSettings(core.topicSettings(topic), of: topic.name)
+        parsed[key] = settings
+        return settings
+    }
 
     /// Updates the partitions whose metadata or settings have changed.
     func follow(_ delta: MetadataDelta) {
@@ -99,7 +153,7 @@ final class ReplicaRoles {
             image.replicas.contains(core.nodeID) || core.replicas.role(of: partition) != .absent,
             !core.isOffline(partition)
         else { return }
-        let settings = known ?? ReplicaSettings(core.topicSettings(topic), of: topic.name)
+        let settings = known ?? replicaSettings(of: topic)
         known = settings
         flusher.note(settings.log.flushMilliseconds)
         // Replicas that are being added do not count yet.
