@@ -16,6 +16,7 @@ import Testing
                 self.changes.append("\(records.count) records to \(offset)")
             case .image(let image, let offset):
                 self.changes.append("image of \(image.brokers.count) brokers to \(offset)")
+            case .shared(let update, _): self.changes.append("shared image to \(update.endOffset)")
             case .quorum(let state): self.changes.append("leader \(state.leaderID ?? -1)")
             case .peers(let view): self.changes.append("silent \(view.silentPeers.sorted())")
             }

@@ -40,8 +40,7 @@ public enum MetadataImageError: Error, Hashable, Sendable, CustomStringConvertib
     }
 }
 
-/// The cluster's metadata: the result of applying the records of the metadata log in order. Each event loop
-/// thread keeps its own copy, and updates that copy as records are committed.
+/// The cluster's metadata: the result of applying the records of the metadata log in order.
 public struct MetadataImage: Equatable, Sendable {
     public private(set) var topics = TopicsImage()
     public private(set) var brokers = BrokersImage()

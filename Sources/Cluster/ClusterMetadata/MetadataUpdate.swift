@@ -2,7 +2,7 @@ internal import Base
 public import RecordFormat
 
 /// A run of committed records from the metadata log. The controller's thread sends it to all other event loop
-/// threads, and each of them applies it to its own copy of the cluster metadata.
+/// threads.
 public struct MetadataUpdate: Sendable {
     /// The records in log order. Records of a metadata transaction are included only once it has ended.
     public let records: [MetadataRecord]

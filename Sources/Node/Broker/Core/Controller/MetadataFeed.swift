@@ -6,6 +6,8 @@ internal import Transport
 enum MetadataChange: Sendable {
     /// Committed records, and the offset after the last of them.
     case records([MetadataRecord], upTo: Offset)
+    /// Committed records, and the image that results from them.
+    case shared(MetadataUpdate, SharedImages.Offer)
     /// All metadata, which replace those that the lane has.
     case image(MetadataImage, upTo: Offset)
     case quorum(QuorumState)
@@ -29,6 +31,8 @@ final class MetadataFeed {
     private let waiters = MetadataWaiters()
     /// The lanes follow the metadata once they have their logs.
     private var isStarted = false
+    /// Nil if each lane keeps its own image.
+    private var images: SharedImages?
     /// As the lanes know it.
     private(set) var quorum = QuorumState()
 
@@ -40,16 +44,22 @@ final class MetadataFeed {
     /// - Parameter known: the metadata that the lanes have.
     func start(_ image: MetadataImage, upTo offset: Offset, since known: MetadataImage) {
         isStarted = true
+        if subscribers.count >= SharedImages.minimumLaneCount { images = SharedImages(image) }
         tell(image == known ? .records([], upTo: offset) : .image(image, upTo: offset))
         waiters.metadataMoved(to: offset)
     }
 
     func publish(_ update: MetadataUpdate) {
-        if isStarted { tell(.records(update.records, upTo: update.endOffset)) }
+        if let offer = images?.advance(update) {
+            tell(.shared(update, offer))
+        } else if isStarted {
+            tell(.records(update.records, upTo: update.endOffset))
+        }
         waiters.metadataMoved(to: update.endOffset)
     }
 
     func publish(_ image: MetadataImage, upTo offset: Offset) {
+        if images != nil { images = SharedImages(image) }
         if isStarted { tell(.image(image, upTo: offset)) }
         waiters.metadataMoved(to: offset)
     }

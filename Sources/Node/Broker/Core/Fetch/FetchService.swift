@@ -24,7 +24,9 @@ final class FetchService: LaneService {
     init(_ broker: BrokerLane) {
         let configuration = broker.core.configuration
         sessions = FetchSessions(
-            slotCount: configuration.fetchSessionSlots / configuration.laneCount, seed: SystemRandom.seed())
+            slotCount: configuration.fetchSessionSlots, laneCount: configuration.laneCount,
+            sharingWith: broker.siblings.first.serviceIfRunning(FetchService.self)?.sessions,
+            seed: SystemRandom.seed())
         coldFetches = ColdFetches(broker.core)
         batches = RequestMemory.spares(forLanesOf: broker)
     }

@@ -1,16 +1,22 @@
 internal import Base
 internal import Transport
 
-/// The fetch sessions of one lane: so many, then the one that is missed least makes room.
+/// The fetch sessions of one lane. If the node's slots are taken, the one that is missed least makes room.
 final class FetchSessions {
     private var sessions: [Int32: FetchSession] = [:]
     private let slotCount: Int
+    /// A lane cannot evict the sessions of others, so it may always fill its even share of the slots.
+    private let ownSlotCount: Int
+    /// The number of sessions on all lanes.
+    let nodeCount: Locked<Int>
     private var generator: SeededGenerator
 
     /// A session that was not used for so long makes room for any other, in nanoseconds; as in Kafka.
     static let evictionNanoseconds: UInt64 = 120_000_000_000
 
-    init(slotCount: Int, seed: UInt64) {
+    init(slotCount: Int, laneCount: Int = 1, sharingWith other: FetchSessions? = nil, seed: UInt64) {
+        ownSlotCount = slotCount / laneCount
+        nodeCount = other?.nodeCount ?? Locked(0)
         self.slotCount = slotCount
         generator = SeededGenerator(seed: seed)
     }
@@ -19,7 +25,11 @@ final class FetchSessions {
 
     subscript(id: Int32) -> FetchSession? { sessions[id] }
 
-    func remove(_ id: Int32) { sessions.removeValue(forKey: id)?.close() }
+    func remove(_ id: Int32) {
+        guard let session = sessions.removeValue(forKey: id) else { return }
+        nodeCount.withLock { $0 -= 1 }
+        session.close()
+    }
 
     func removeAll() { for id in Array(sessions.keys) { remove(id) } }
 
@@ -41,6 +51,7 @@ final class FetchSessions {
             id: id, usesTopicIDs: usesTopicIDs, isPrivileged: isPrivileged, now: now)
         session.connection = connection
         sessions[id] = session
+        nodeCount.withLock { $0 += 1 }
         return session
     }
 
@@ -57,7 +68,7 @@ final class FetchSessions {
     }
 
     private func makeRoom(partCount: Int, isPrivileged: Bool, now: UInt64) -> Bool {
-        if sessions.count < slotCount { return true }
+        if sessions.count < ownSlotCount || nodeCount.withLock({ $0 < slotCount }) { return true }
         if let oldest = resting(at: now).min(by: { $0.lastUsed < $1.lastUsed }) {
             remove(oldest.id)
             return true

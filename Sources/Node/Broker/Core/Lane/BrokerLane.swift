@@ -218,6 +218,7 @@ final class BrokerLane: @unchecked Sendable {
     func applyMetadataChange(_ change: MetadataChange) {
         switch change {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
+        case .shared(let update, let offer): follow(core.take(update, offer))
         case .image(let image, let offset):
             // A recovered quorum may lack a replica merely because its survivor had not heard of it.
             core.logs.keepsDeletedLogs = QuorumRecovery.liesBetween(core.metadataOffset, offset)

@@ -98,6 +98,14 @@ final class LaneCore: @unchecked Sendable {
         return delta
     }
 
+    /// Takes the shared image, or applies the records if that is no longer offered.
+    /// - Returns: what has changed.
+    func take(_ update: MetadataUpdate, _ offer: SharedImages.Offer) -> MetadataDelta {
+        guard let image = offer.withLock({ $0 }) else { return apply(update.records, upTo: update.endOffset) }
+        (metadata, metadataOffset) = (image, update.endOffset)
+        return update.delta
+    }
+
     /// Derives the broker's settings from the metadata.
     func updateSettings() { settings = settings.overridden(by: metadata, nodeID: nodeID) }
 
