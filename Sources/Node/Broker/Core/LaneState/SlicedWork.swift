@@ -55,9 +55,14 @@ final class SlicedWork: @unchecked Sendable {
     }
 
     private func schedule() {
-        isScheduled = lane.submit { [self] in
-            while hasBudget(), let slice = waiting.removeFirst() { perform(slice) }
-            if waiting.isEmpty { isScheduled = false } else { schedule() }
-        }
+        isScheduled = true
+        if lane.submit({ [self] in runWaiting() }) { return }
+        // The inbox is full, and no further slice may come to try again.
+        lane.schedule(afterMilliseconds: 1) { [weak self] in self?.runWaiting() }
+    }
+
+    private func runWaiting() {
+        while hasBudget(), let slice = waiting.removeFirst() { perform(slice) }
+        if waiting.isEmpty { isScheduled = false } else { schedule() }
     }
 }
