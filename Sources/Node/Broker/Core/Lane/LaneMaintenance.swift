@@ -77,7 +77,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             core.coldReads.loadTimestamps(of: partitions[...], in: core.logs) { [self] in maintain() }
         case .checkpoint: checkpoint()
         case .compaction:
-            core.compact()
+            if !broker.roles.hasOutdatedSettings { core.compact() }
             if core.logs.wantsCheckpoint { checkpoint() }
         case .snapshot:
             if let host = broker.controller.host {
@@ -96,6 +96,8 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // MARK: Retention
 
     private func maintain() {
+        // A longer retention may be confirmed already.
+        if broker.roles.hasOutdatedSettings { return }
         core.logs.maintain { directory, work in wait(for: directory, if: true, work) {} }
     }
 

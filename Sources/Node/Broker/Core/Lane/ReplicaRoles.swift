@@ -42,6 +42,9 @@ final class ReplicaRoles {
 
     func applyAll() { for topic in core.metadata.topics.all { applyAll(topic) } }
 
+    /// Whether some logs may still have the broker's previous settings.
+    var hasOutdatedSettings: Bool { !outdated.isEmpty }
+
     /// Applies the broker's new settings to all replicas, over several turns if there are many.
     func settingsChanged() {
         parsed = [:]
