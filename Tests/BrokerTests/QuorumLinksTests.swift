@@ -16,7 +16,7 @@ import Testing
             NodeAddress(host: "127.0.0.1", port: port)
         }
         var failure: QuorumRequestFailure?
-        links.send(.vote(VoteRequest(topics: [])), to: 2) {
+        links.send(.vote(VoteRequest(topics: [])), to: 2, progress: {}) {
             if case .failure(let reason) = $0 { failure = reason }
         }
         fixture.settle()

@@ -15,6 +15,7 @@ struct RPCChannelTests {
         func channel(_ channel: RPCChannel, received frame: BufferSlice) {
             frames.append(frame.buffer.array(frame.range))
         }
+        func channelReceivedPart(_ channel: RPCChannel) {}
         func channelClosed(_ channel: RPCChannel, _ reason: CloseReason) { self.reason = reason }
     }
 

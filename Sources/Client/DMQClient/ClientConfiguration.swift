@@ -44,7 +44,8 @@ public struct ClientConfiguration: Sendable {
     public var bootstrapServers: [String]
     /// The client ID, which quotas and broker logs refer to.
     public var clientID: String
-    /// Time-out of a request. A request that times out ends its connection.
+    /// Time-out of a request. A request that times out ends its connection. For a fetch, the time begins
+    /// again with each part of its response.
     public var requestMilliseconds: Int64 = 30_000
     /// How long calls are repeated after failures that may pass.
     public var apiMilliseconds: Int64 = 60_000
@@ -85,6 +86,7 @@ extension ClientConfiguration {
         var result = LinkConfiguration(clientID: clientID)
         result.connectMilliseconds = connectMilliseconds
         result.requestMilliseconds = requestMilliseconds
+        result.hasFixedTimeOuts = true
         result.backoffMilliseconds = backoffMilliseconds
         result.longestBackoffMilliseconds = longestBackoffMilliseconds
         result.longestThrottleMilliseconds = longestThrottleMilliseconds

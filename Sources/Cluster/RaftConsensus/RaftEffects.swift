@@ -11,7 +11,7 @@
 //      and an append.
 //   5. Call `tick` at `nextDeadline` or earlier.
 //   6. Optionally, report requests whose connection was lost or refused (`requestFailed`), so that a new
-//      leader is elected sooner.
+//      leader is elected sooner, and parts of responses (`requestAdvanced`), so that long ones can finish.
 //
 // A driver that cannot carry out an effect must stop. After a restart it creates a new node from the state on
 // disk.

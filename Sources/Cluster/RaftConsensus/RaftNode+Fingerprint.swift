@@ -20,6 +20,7 @@
         hasher.combine(committedElsewhere)
         hasher.combine(lostLogEnd)
         hasher.combine(download)
+        hasher.combine(interruptedDownload)
         hasher.combine(fetching.inFlight == nil)
         hasher.combine(fetching.needsPromptAnswer)
         hasher.combine(leadership?.epochStart)

@@ -3,7 +3,9 @@
 struct FetchAttempt: Hashable, Sendable {
     struct InFlight: Hashable, Sendable {
         let request: RequestNumber
-        let deadline: Duration
+        var deadline: Duration
+        /// When the request, or the last keep-alive for it, was sent.
+        var lastSent: Duration
     }
 
     var inFlight: InFlight?
@@ -62,7 +64,28 @@ extension RaftNode {
                     maximumWait: fetching.needsPromptAnswer ? .zero : configuration.fetchMaximumWait))
         }
         let request = send(body, to: target)
-        fetching.inFlight = .init(request: request, deadline: now + withBackoff(configuration.requestTimeout))
+        fetching.inFlight = .init(
+            request: request, deadline: now + withBackoff(configuration.requestTimeout), lastSent: now)
+    }
+
+    /// Reports that a part of the response to a Fetch or FetchSnapshot request has arrived, which restarts
+    /// the time-outs that wait for it.
+    public mutating func requestAdvanced(_ request: RaftMessage, now time: Duration) {
+        guard fault == nil, var inFlight = fetching.inFlight, inFlight.request == request.request else {
+            return
+        }
+        now = max(now, time)
+        inFlight.deadline = now + withBackoff(configuration.requestTimeout)
+        let isFromLeader = request.receiver == leaderID
+        if isFromLeader || !mayStand { electionDeadline = now + fetchDeadline() }
+        // The leader cannot see its response arrive, and resigns unless it hears from a majority.
+        if isFromLeader, now >= inFlight.lastSent + configuration.fetchTimeout / 2 {
+            inFlight.lastSent = now
+            let keepAlive = FetchSnapshotRequest(
+                epoch: promise.epoch, replica: replica, snapshot: .keepAlive, position: 0)
+            send(.fetchSnapshot(keepAlive), to: request.receiver)
+        }
+        fetching.inFlight = inFlight
     }
 
     /// The node to fetch from: the leader, or a random known node if there is no leader. If the leader does

@@ -10,7 +10,7 @@ extension RaftNode {
         leadership = nil
         ballot = nil
         hasHeardFromLeader = false
-        download = nil
+        if let begun = download.take(), begun.position > 0, !begun.isWhole { interruptedDownload = begun }
         fetching = FetchAttempt(notBefore: now)
         role = .unattached
         // Sort, so that the order of responses does not depend on this process's hash seed.

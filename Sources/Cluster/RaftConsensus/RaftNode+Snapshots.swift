@@ -3,10 +3,17 @@ internal import Base
 /// A snapshot that is being fetched.
 struct SnapshotDownload: Hashable, Sendable {
     let id: SnapshotID
+    /// The epoch of the leader that sends it. Another node's snapshot with this ID may have other bytes.
+    let epoch: RaftEpoch
     var position: Int64 = 0
     /// Whether all bytes of the snapshot have arrived. The node then waits for the file to be verified and
     /// installed.
     var isWhole = false
+}
+
+extension SnapshotID {
+    /// No node has this snapshot. A request for it only shows the leader that the sender follows it.
+    public static let keepAlive = SnapshotID(offset: RaftOffset(Int64.max), epoch: 0)
 }
 
 /// Snapshots (KIP-630). The driver creates them, and replicas that are behind the log start offset fetch
@@ -47,7 +54,11 @@ extension RaftNode {
         if id.offset < highWatermark {
             return halt(.snapshotBelowHighWatermark(id, highWatermark: highWatermark))
         }
-        download = SnapshotDownload(id: id)
+        if let earlier = interruptedDownload.take(), earlier.id == id, earlier.epoch == promise.epoch {
+            download = earlier
+        } else {
+            download = SnapshotDownload(id: id, epoch: promise.epoch)
+        }
         fetching.notBefore = now
     }
 

@@ -48,6 +48,8 @@ public struct RaftNode: Sendable {
     var electionDeadline: Duration
     var fetching: FetchAttempt
     var download: SnapshotDownload?
+    /// What had arrived when the node gave its leader up. The leader may only have been silent for a moment.
+    var interruptedDownload: SnapshotDownload?
     var lastRequest: UInt64
     var generator: SeededGenerator
     var effects = EffectQueue()
@@ -200,7 +202,9 @@ public struct RaftNode: Sendable {
             checkLostRecords()
             advanceHighWatermark()
         case .snapshotCompleted(let id, let voters): install(id, voters)
-        case .snapshotFailed(let id): if download?.id == id { abandonDownload() }
+        case .snapshotFailed(let id):
+            interruptedDownload = nil
+            if download?.id == id { abandonDownload() }
         }
         requestIfDue()
     }

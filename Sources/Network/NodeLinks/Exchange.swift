@@ -15,7 +15,7 @@ open class Exchange: TimerHandler {
     public let api: APIKey
     /// The versions that this client supports.
     public let ours: ClosedRange<Int16>
-    /// The time-out.
+    /// The time-out. It begins again with each part of a response, see `LinkConfiguration.hasFixedTimeOuts`.
     public let milliseconds: Int64
     /// Called once a request without a response was sent: Produce with acks=0.
     let sent: (() -> Void)?
@@ -24,6 +24,7 @@ open class Exchange: TimerHandler {
     public internal(set) var correlationID: Int32 = 0
     public internal(set) var version: Int16 = 0
     var timer: TimerID?
+    var lastProgress: UInt64?
     weak var connection: NodeLink?
 
     public init(
@@ -43,6 +44,9 @@ open class Exchange: TimerHandler {
 
     /// Receives the response, a frame without its length.
     open func succeed(_ frame: BufferSlice, from node: String) {}
+
+    /// Called when a part of the response, or of one before it, has arrived.
+    open func noteProgress() {}
 
     /// Called when there will be no response.
     open func fail(_ error: LinkError) {}

@@ -12,6 +12,9 @@ public struct LinkConfiguration: Sendable {
     public var connectMilliseconds: Int64 = 10_000
     /// Time-out of ApiVersions, the first request of every connection.
     public var requestMilliseconds: Int64 = 30_000
+    /// Whether requests other than Fetch time out even while their responses arrive, for callers that have
+    /// a deadline themselves.
+    public var hasFixedTimeOuts = false
     /// The first pause after a failure. It doubles with each further failure up to the longest, and varies by
     /// 20 %, so that clients do not reconnect all at once.
     public var backoffMilliseconds: Int64 = 100

@@ -58,6 +58,8 @@ public final class NodeLink: RPCChannelDelegate {
     public var opened: () -> Void = {}
     /// Receives the frames that begin with `pushID`. Without it, such a frame ends the connection.
     public var pushed: ((BufferSlice) -> Void)?
+    /// Called when bytes have arrived that leave a frame incomplete.
+    public var receivedPart: (() -> Void)?
     /// The correlation ID of a frame that answers no request. Those of requests are not negative.
     public static let pushID: Int32 = -1
 
@@ -216,8 +218,14 @@ public final class NodeLink: RPCChannelDelegate {
         tell(exchange)
     }
 
-    /// Fails an exchange that has timed out.
+    /// Fails an exchange that has timed out, unless its response or an earlier one is still arriving.
     func timeOut(_ exchange: Exchange) {
+        if !configuration.hasFixedTimeOuts || exchange.api == .fetch,
+            let end = exchange.lastProgress?.adding(milliseconds: exchange.milliseconds), end > lane.now
+        {
+            exchange.timer = lane.schedule(at: end, exchange)
+            return
+        }
         let error = LinkError.timedOut(node: name, api: exchange.api, milliseconds: exchange.milliseconds)
         let wasInFlight = exchange.state == .inFlight
         inFlight.removeAll { $0 === exchange }
@@ -342,6 +350,16 @@ public final class NodeLink: RPCChannelDelegate {
         if isRenewalWaiting { renewSessionIfAnswered() }
     }
 
+    /// Counts a part of a response as progress for all requests in flight, since responses come in order.
+    public func channelReceivedPart(_ channel: RPCChannel) {
+        guard channel === self.channel else { return }
+        receivedPart?()
+        for exchange in inFlight {
+            exchange.lastProgress = lane.now
+            exchange.noteProgress()
+        }
+    }
+
     /// The connection was closed, or could not be established.
     public func channelClosed(_ channel: RPCChannel, _ reason: CloseReason) {
         guard channel === self.channel else { return }
@@ -456,41 +474,4 @@ public final class NodeLink: RPCChannelDelegate {
         for exchange in open { finish(exchange) { $0.fail(.closed) } }
         while let exchange = waiting.removeFirst() { finish(exchange) { $0.fail(.closed) } }
     }
-}
-
-/// ApiVersions, the only request whose response may have another version than the request.
-private final class VersionExchange: Exchange {
-    private let request: APIVersionsRequest
-    var completion: (Result<APIVersionsResponse, LinkError>) -> Void = { _ in }
-
-    init(_ request: APIVersionsRequest, milliseconds: Int64) {
-        self.request = request
-        super.init(.apiVersions, APIVersionsRequest.versions, milliseconds: milliseconds)
-    }
-
-    override func encode(into writer: inout MessageWriter, clientID: String) throws(ProtocolError) {
-        try writer.writeRequest(
-            request, version: version, correlationID: correlationID, clientID: clientID)
-    }
-
-    override func succeed(_ frame: BufferSlice, from node: String) {
-        do {
-            let position = try ResponseHeader(parsing: frame.bytes, apiKey: api, version: version)
-                .bodyPosition
-            // The error code is the first field of every version.
-            let isRefusal =
-                frame.byteCount >= position + 2
-                && frame.buffer.byte(at: frame.range.lowerBound + position) == 0
-                && frame.buffer.byte(at: frame.range.lowerBound + position + 1)
-                    == UInt8(ErrorCode.unsupportedVersion.rawValue)
-            completion(
-                .success(
-                    try APIVersionsResponse(
-                        decoding: frame.bytes, version: isRefusal ? 0 : version, from: position)))
-        } catch {
-            completion(.failure(.malformed(node: node, api: api, reason: "\(error)")))
-        }
-    }
-
-    override func fail(_ error: LinkError) { completion(.failure(error)) }
 }

@@ -142,6 +142,7 @@ extension Connection: ChannelHandler {
         }
         frames.noteReceived(ownByteCount: ownByteCount, shared: shared)
         advance()
+        if frames.decoder.isWithinFrame { owner?.frameAdvanced() }
     }
 
     public func channelEnded(_ error: Errno?) {

@@ -12,11 +12,17 @@ protocol ConnectionOwner: AnyObject {
     /// outgoing one after it was established.
     func connectionOpened(_ connection: Connection)
     func frameArrived(_ frame: BufferSlice, _ connection: Connection)
+    /// Called when bytes have arrived that leave a frame incomplete.
+    func frameAdvanced()
     /// Offers a connection that speaks HTTP to the node's HTTP server. Returns true if the server took it.
     func adoptHTTP(_ connection: Connection) -> Bool
     /// The HTTP server has finished with a TLS connection, which stays open until the peer closes it.
     func httpEnded(_ connection: Connection)
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool)
+}
+
+extension ConnectionOwner {
+    func frameAdvanced() {}
 }
 
 /// A TCP connection that carries length-prefixed frames. One lane (event-loop thread) owns the object for

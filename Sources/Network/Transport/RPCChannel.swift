@@ -9,6 +9,9 @@ public protocol RPCChannelDelegate: AnyObject {
     /// Delivers a complete frame, without its length prefix. Kafka responds in the order of the requests.
     func channel(_ channel: RPCChannel, received frame: BufferSlice)
 
+    /// Called when bytes have arrived that leave a frame incomplete.
+    func channelReceivedPart(_ channel: RPCChannel)
+
     /// Called once, when the connection has closed or could not be established.
     func channelClosed(_ channel: RPCChannel, _ reason: CloseReason)
 }
@@ -33,6 +36,8 @@ public final class RPCChannel: ConnectionOwner {
         var settings = TransportSettings()
         settings.peerKind = .node
         settings.stallMilliseconds = 60_000
+        // Many connections may share a thin link. The time-outs of requests notice a silent server.
+        settings.leastBytesPerSecond = 4 << 10
         settings.socket.unacknowledgedMilliseconds = settings.socket.keepAliveMilliseconds
         return settings
     }()
@@ -95,6 +100,8 @@ public final class RPCChannel: ConnectionOwner {
     func frameArrived(_ frame: BufferSlice, _ connection: Connection) {
         delegate?.channel(self, received: frame)
     }
+
+    func frameAdvanced() { delegate?.channelReceivedPart(self) }
 
     func adoptHTTP(_ connection: Connection) -> Bool { false }
 

@@ -16,6 +16,11 @@ final class SimulatedNetwork {
     var longestDelay: UInt64 = 800_000
     /// Further nanoseconds for every packet, during which it does not hold up the next one.
     var distance: UInt64 = 0
+    /// The bytes per second that reach each of these machines, on all its connections together.
+    var bandwidths: [Int32: UInt64] = [:]
+    /// What was sent to each machine while it had a bandwidth.
+    private(set) var byteCounts: [Int32: Int] = [:]
+    private var busyUntil: [Int32: UInt64] = [:]
     private var nextPort: UInt16 = 10_000
     /// Changes the bytes that a process sends on a connection that it has opened. For planted bugs.
     var tamper: ((SimulatedConnection, [UInt8]) -> [UInt8])?
@@ -105,6 +110,12 @@ final class SimulatedNetwork {
         }
     }
 
+    /// Runs a process again that may have filled its socket, and waits to send the rest.
+    func noteDrained(_ byteCount: Int, of host: Int32) {
+        if byteCount < Self.receivedByteCount { return }
+        simulation.schedule(after: 0) { [self] in simulation.process(host)?.run() }
+    }
+
     func close(_ connection: SimulatedConnection, _ side: Int) {
         if let channel = connection.ends[side]?.channel { backend.remove(channel) }
         connection.ends[side] = nil
@@ -112,6 +123,8 @@ final class SimulatedNetwork {
     }
 
     private static let receivedByteCount = 64 << 10
+    /// Connections that share a bandwidth take turns with packets of this size.
+    private static let packetByteCount = 16 << 10
 
     /// Puts something on the way to an end.
     func send(_ packet: SimulatedConnection.Packet, _ connection: SimulatedConnection, to side: Int) {
@@ -122,8 +135,25 @@ final class SimulatedNetwork {
     private func enqueue(
         _ packet: SimulatedConnection.Packet, _ connection: SimulatedConnection, to side: Int
     ) {
-        connection.underWay[side].append(packet)
+        let host = connection.hosts[side]
+        if bandwidths[host] != nil, case .bytes(let bytes) = packet {
+            byteCounts[host, default: 0] += bytes.count
+            for start in stride(from: 0, to: bytes.count, by: Self.packetByteCount) {
+                connection.underWay[side].append(.bytes(Array(bytes[start...].prefix(Self.packetByteCount))))
+            }
+        } else {
+            connection.underWay[side].append(packet)
+        }
         pump(connection, to: side)
+    }
+
+    /// Takes a machine's bandwidth for a packet, and returns the nanoseconds until that has passed.
+    private func transmit(_ packet: SimulatedConnection.Packet, to host: Int32) -> UInt64 {
+        guard let rate = bandwidths[host], case .bytes(let bytes) = packet else { return 0 }
+        let now = simulation.clock.monotonicNanoseconds()
+        let end = max(busyUntil[host] ?? 0, now) + UInt64(bytes.count) * 1_000_000_000 / rate
+        busyUntil[host] = end
+        return end - now
     }
 
     /// Delivers the first packet that is on its way to an end, after a while, and then the next.
@@ -132,7 +162,8 @@ final class SimulatedNetwork {
         if side == 1 && connection.ends[1] == nil && !connection.hasArrived { return }
         if connection.underWay[side].isEmpty || connection.isPumping[side] { return }
         connection.isPumping[side] = true
-        simulation.schedule(after: delay()) { [self] in
+        let time = transmit(connection.underWay[side][0], to: connection.hosts[side])
+        simulation.schedule(after: delay() + time) { [self] in
             connection.isPumping[side] = false
             deliver(connection, to: side)
         }
@@ -266,6 +297,7 @@ final class NetworkEnd: ChannelHandler {
 
     func channelReceived(ownByteCount: Int, shared: BufferSlice?) {
         if let shared {
+            network.noteDrained(shared.byteCount, of: connection.hosts[side])
             var bytes = [UInt8](copying: shared.bytes)
             if side == 0, let tamper = network.tamper { bytes = tamper(connection, bytes) }
             if !bytes.isEmpty { network.send(.bytes(bytes), connection, to: 1 - side) }

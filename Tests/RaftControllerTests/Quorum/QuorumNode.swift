@@ -69,7 +69,7 @@ final class QuorumNode: QuorumPeers {
     private(set) var isKilled = false
 
     func send(
-        _ request: QuorumRequest, to node: Int32,
+        _ request: QuorumRequest, to node: Int32, progress: @escaping () -> Void,
         completion: @escaping (Result<QuorumResponse, QuorumRequestFailure>) -> Void
     ) {
         lastCorrelationID += 1

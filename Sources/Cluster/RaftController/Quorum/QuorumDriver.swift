@@ -197,6 +197,11 @@ final class QuorumDriver: PartitionLogObserver {
         run()
     }
 
+    func requestAdvanced(_ request: RaftMessage) {
+        node?.requestAdvanced(request, now: now)
+        run()
+    }
+
     /// Proposes records as one batch, which is either committed completely or lost.
     /// - Returns: the offset after the records. `delegate` is notified when it is committed.
     func propose(

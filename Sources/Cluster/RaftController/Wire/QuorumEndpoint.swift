@@ -15,8 +15,9 @@ public enum QuorumRequestFailure: Error, Sendable {
 public protocol QuorumPeers: AnyObject {
     /// Sends a Raft request to a node. `completion` is called at most once, on the controller's lane, with
     /// the response or the failure. If it is never called, Raft retries after its time-out.
+    /// - Parameter progress: called when a part of the response has arrived.
     func send(
-        _ request: QuorumRequest, to node: Int32,
+        _ request: QuorumRequest, to node: Int32, progress: @escaping () -> Void,
         completion: @escaping (Result<QuorumResponse, QuorumRequestFailure>) -> Void)
     /// Sends a request that is no Raft message, such as ApiVersions, to a node at `endpoint`. `completion` is
     /// called only if a response arrives.
@@ -138,7 +139,8 @@ public final class QuorumEndpoint: QuorumMessenger {
             // Include the leader's address, because a new observer knows no voter's address.
             asked.respond(response.namingLeader { address(ofVoter: $0, for: asked.listener) })
         } else if let request = wire.request(message) {
-            peers?.send(request, to: message.receiver) { [weak self] result in
+            let progress: () -> Void = { [weak self] in self?.driver.requestAdvanced(message) }
+            peers?.send(request, to: message.receiver, progress: progress) { [weak self] result in
                 switch result {
                 case .success(let response): self?.handleResponse(response, to: message)
                 case .failure(let failure):

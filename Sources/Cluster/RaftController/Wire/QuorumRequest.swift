@@ -26,6 +26,20 @@ public enum QuorumRequest: Equatable, Sendable {
         return oldest...apiKey.versions.upperBound
     }
 
+    /// Whether the response may wait for records, or be large.
+    public var isTransfer: Bool {
+        guard case .fetchSnapshot(let body) = self else { return apiKey == .fetch }
+        let endOffset = body.topics.first?.partitions.first?.snapshotID.endOffset
+        return endOffset != QuorumWire.keepAliveOffset
+    }
+
+    /// Whether the response to `earlier` answers this request too.
+    public func repeats(_ earlier: QuorumRequest) -> Bool {
+        guard case .fetch(var own) = self, case .fetch(let other) = earlier else { return self == earlier }
+        own.maxWaitMilliseconds = other.maxWaitMilliseconds
+        return own == other
+    }
+
     private var preVote: KafkaProtocol.VoteRequest.PartitionData? {
         guard case .vote(let body) = self else { return nil }
         return body.topics.first?.partitions.first { $0.preVote }

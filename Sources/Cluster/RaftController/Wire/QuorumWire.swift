@@ -54,6 +54,7 @@ struct QuorumWire {
     /// The maximum bytes that a Fetch or FetchSnapshot request asks for. A leader that runs dmq returns at
     /// most about 1 MiB anyway.
     static let fetchByteCount: Int32 = 8 << 20
+    static let keepAliveOffset = Offset(raft: SnapshotID.keepAlive.offset)
 
     /// The errors that Raft knows, and their codes.
     private static let codes: [(RaftError, ErrorCode)] = [

@@ -68,6 +68,9 @@ public final class ReplicaStream {
         noteAnswer(now)
     }
 
+    /// A message is arriving slowly, and the answer to a ping would wait behind it.
+    public func noteProgress(now: Duration) { if state == .open { noteAnswer(now) } }
+
     /// Ends the stream. Its partitions fetch again.
     public func close() {
         state = .closed

@@ -17,7 +17,7 @@ final class PeerLinks {
     enum Use: Hashable {
         /// Fetches of the metadata log, which wait for new records.
         case metadataLog
-        /// Votes and the announcements of leaders.
+        /// Votes, the announcements of leaders, and the keep-alives of followers.
         case elections
         /// Requests about voters of the metadata quorum.
         case voters

@@ -12,6 +12,8 @@ final class QuorumLinks: QuorumPeers {
     private let longestMilliseconds: Int64
     /// Looks up a quorum member's address by node ID; returns nil if it is unknown.
     private let address: (Int32) -> NodeAddress?
+    /// The latest fetch from each node.
+    private var transfers: [Int32: (exchange: QuorumExchange, address: NodeAddress)] = [:]
     /// Called when a member was not reached at an address.
     var notReached: (Int32, NodeAddress) -> Void = { _, _ in }
     /// How much longer slow disks may hold up a response.
@@ -31,15 +33,13 @@ final class QuorumLinks: QuorumPeers {
     }
 
     func send(
-        _ request: QuorumRequest, to node: Int32,
+        _ request: QuorumRequest, to node: Int32, progress: @escaping () -> Void,
         completion: @escaping (Result<QuorumResponse, QuorumRequestFailure>) -> Void
     ) {
         // What is sent to an isolated node is lost without a report, as on a network that fails.
         guard let address = address(node), !links.isolatedNodes.contains(node) else { return }
-        let isOfLog = request.apiKey == .fetch || request.apiKey == .fetchSnapshot
-        let use: PeerLinks.Use = isOfLog ? .metadataLog : .elections
-        let limit = longestMilliseconds.addingSaturated(diskDelay().wholeMilliseconds)
-        let exchange = QuorumExchange(request, milliseconds: limit) { [weak self] result in
+        let use: PeerLinks.Use = request.isTransfer ? .metadataLog : .elections
+        let finish: QuorumExchange.Completion = { [weak self] result in
             // Kafka and earlier releases do not say which node they are when a connection opens.
             if case .success(let response) = result, let code = response.misdirection {
                 self?.notReached(node, address)
@@ -47,6 +47,17 @@ final class QuorumLinks: QuorumPeers {
             }
             completion(result)
         }
+        // Responses come in order, so a repeated fetch could only bring the same bytes again, and later.
+        if let (earlier, used) = transfers[node], earlier.completion != nil, used == address,
+            request.repeats(earlier.request)
+        {
+            (earlier.progress, earlier.completion) = (progress, finish)
+            return
+        }
+        let limit = longestMilliseconds.addingSaturated(diskDelay().wholeMilliseconds)
+        let exchange = QuorumExchange(request, milliseconds: limit, finish)
+        if request.isTransfer { transfers[node] = (exchange, address) }
+        exchange.progress = progress
         exchange.notConnected = { [weak self] in self?.notReached(node, address) }
         links.send(exchange, to: node, at: address, use)
     }
@@ -67,15 +78,16 @@ extension QuorumLinks {
 
 /// A request between members of the quorum on its way.
 private final class QuorumExchange: Exchange {
-    private let request: QuorumRequest
-    private let completion: (Result<QuorumResponse, QuorumRequestFailure>) -> Void
+    typealias Completion = (Result<QuorumResponse, QuorumRequestFailure>) -> Void
+
+    let request: QuorumRequest
+    /// Nil once the exchange has ended.
+    var completion: Completion?
+    var progress: () -> Void = {}
     /// Called before `completion` if no connection could be opened.
     var notConnected: () -> Void = {}
 
-    init(
-        _ request: QuorumRequest, milliseconds: Int64,
-        _ completion: @escaping (Result<QuorumResponse, QuorumRequestFailure>) -> Void
-    ) {
+    init(_ request: QuorumRequest, milliseconds: Int64, _ completion: @escaping Completion) {
         self.request = request
         self.completion = completion
         super.init(request.apiKey, request.versions, milliseconds: milliseconds)
@@ -85,18 +97,21 @@ private final class QuorumExchange: Exchange {
         try request.write(to: &writer, version: version, correlationID: correlationID, clientID: clientID)
     }
 
+    override func noteProgress() { progress() }
+
     override func succeed(_ frame: BufferSlice, from node: String) {
         do {
             let header = try ResponseHeader(parsing: frame.bytes, apiKey: api, version: version)
             let response = try QuorumResponse(
                 to: request, version: version, decoding: frame.bytes, from: header.bodyPosition)
-            completion(.success(response))
+            completion.take()?(.success(response))
         } catch {
             failToDecode(error, from: node)
         }
     }
 
     override func fail(_ error: LinkError) {
+        guard let completion = completion.take() else { return }
         switch error {
         case .disconnected, .unreachable: completion(.failure(.disconnected))
         case .unsupportedAPI(_, _, _, .some):
@@ -108,6 +123,6 @@ private final class QuorumExchange: Exchange {
 
     override func fail(_ error: LinkError, connecting failure: ConnectFailure) {
         notConnected()
-        completion(.failure(failure == .refused ? .refused : .disconnected))
+        completion.take()?(.failure(failure == .refused ? .refused : .disconnected))
     }
 }

@@ -3,6 +3,7 @@ internal import KafkaProtocol
 internal import NodeLinks
 internal import Replication
 internal import SystemIO
+internal import Transport
 
 /// A follower's connection to a leader, with the replication streams of one lane or of several. It closes
 /// with its last stream, and any failure closes all of them. Only the lane of `core` uses it.
@@ -20,6 +21,8 @@ final class StreamConnection {
     private var nextStreamID: Int32
     /// Whether the leader has accepted a stream.
     private var isOpen = false
+    /// When the streams are next told that the incomplete message is still arriving; nil without one.
+    private var progressTime: UInt64?
 
     init(_ key: Key, _ core: LaneCore, ended: @escaping (_ isLost: Bool) -> Void) {
         self.key = key
@@ -48,6 +51,7 @@ final class StreamConnection {
             }
             isOpen = true
             link.pushed = { [self] in receive($0) }
+            link.receivedPart = { [self] in noteProgress() }
             link.lost = { [self] _ in close(isLost: true) }
             route.onOwner { route.stream.noteOpened(now: route.owner.core.monotonicTime) }
         }
@@ -70,7 +74,18 @@ final class StreamConnection {
 
     // MARK: Events of the connection
 
+    private func noteProgress() {
+        if let progressTime {
+            if core.lane.now < progressTime { return }
+            for (_, route) in routes.sorted(by: { $0.key < $1.key }) {
+                route.onOwner { route.stream.noteProgress(now: route.owner.core.monotonicTime) }
+            }
+        }
+        progressTime = core.lane.moment(afterMilliseconds: timeoutMilliseconds / 4)
+    }
+
     private func receive(_ frame: BufferSlice) {
+        progressTime = nil
         guard let (streamID, entries) = PushHeader.split(frame) else {
             Self.logMalformedMessage(from: key.leader, core)
             return close()
