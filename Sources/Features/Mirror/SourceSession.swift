@@ -26,6 +26,7 @@ public struct SourceSession: Sendable {
     private var names: [TopicID: String] = [:]
     private var fullCount = 0
 
+    /// The least that a request for all partitions asks of each.
     private static let partitionByteCount: Int32 = 1 << 20
 
     public init() {}
@@ -62,6 +63,9 @@ public struct SourceSession: Sendable {
             }
         }
         changes = [:]
+        // Within a session the source lets partitions take turns, so one may fill a response.
+        let share = max(
+            byteCount / Int32(clamping: epoch > 0 ? 1 : max(told.count, 1)), Self.partitionByteCount)
         for partition in epoch > 0 ? asked.sorted(by: Self.precedes) : allInTurn() {
             guard let entry = told[partition] else { continue }
             if request.topics.last?.topic != partition.topic {
@@ -72,7 +76,7 @@ public struct SourceSession: Sendable {
                 .init(
                     partition: partition.partition, currentLeaderEpoch: entry.leaderEpoch,
                     fetchOffset: entry.offset,
-                    partitionMaxBytes: min(Self.partitionByteCount, byteCount)))
+                    partitionMaxBytes: min(share, byteCount)))
         }
         return request
     }

@@ -82,6 +82,34 @@ struct DistanceTests {
             #expect(cluster.byteCount(to: 2) < 900_000 * 12 / 10)
         }
     }
+
+    @Test("a mirror copies one partition at 50 MB/s with round trips of 100 ms")
+    func farMirror() throws {
+        try run { cluster in
+            let simulation = cluster.simulation
+            let partition = try cluster.createLargeTopic(replicas: [1])
+            simulation.machine(1).node?.memoryPressure.isOn = false
+            try cluster.write(byteCount: 1_000_000, times: 24)
+            simulation.secondCluster = [11, 12, 13].map {
+                SimulatedServer($0, simulation.clock, laneCount: 1, &simulation.random)
+            }
+            let target = ClusterSite(servers: simulation.secondCluster, client: cluster.site.client)
+            for server in target.servers {
+                server.pace = .init()
+                simulation.start(server)
+            }
+            try cluster.wait("the target serves") { target.servers.allSatisfy { $0.node?.isServing == true } }
+            (simulation.network.distance, simulation.network.longestDelay) = (50_000_000, 100_000)
+            try target.order(target.request(.create, from: cluster.site))
+            var megabytes: Int64 {
+                target.servers.compactMap { $0.node?.log(of: partition)?.logEndOffset.rawValue }.max() ?? 0
+            }
+            try cluster.wait("the copy begins") { megabytes > 0 }
+            let before = megabytes
+            simulation.run(milliseconds: 200)
+            #expect(megabytes - before >= 10)
+        }
+    }
 }
 
 extension ScriptedCluster {

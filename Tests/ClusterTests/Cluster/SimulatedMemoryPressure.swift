@@ -12,6 +12,8 @@ final class SimulatedMemoryPressure {
     /// Pages that were unused for this long may be evicted. Also the interval between evictions.
     private static let ageNanoseconds: UInt64 = 50_000_000
 
+    /// False leaves all pages in the cache.
+    var isOn = true
     private let cache: SimulatedPageCache
     private unowned let simulation: ClusterSimulation
     private weak var process: LaneProcess?
@@ -53,7 +55,7 @@ final class SimulatedMemoryPressure {
     private func evictLater() {
         simulation.schedule(after: Self.ageNanoseconds) { [weak self] in
             guard let self, process?.isOver == false else { return }
-            if mayEvict { cache.evict(unusedForNanoseconds: Self.ageNanoseconds, &generator) }
+            if isOn, mayEvict { cache.evict(unusedForNanoseconds: Self.ageNanoseconds, &generator) }
             evictLater()
         }
     }

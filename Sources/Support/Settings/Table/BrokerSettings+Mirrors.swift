@@ -14,6 +14,9 @@ extension BrokerSettings {
     public static let mirrorTimeoutMilliseconds = BrokerSetting<Int>(
         "dmq.mirror.request.timeout.ms", default: 10_000, .integers(100...3_600_000), .milliseconds,
         .clusterWide, meaning: "milliseconds for which a mirror waits for a response of its source")
+    public static let mirrorFetchBytes = BrokerSetting<Int>(
+        "dmq.mirror.fetch.max.bytes", default: 10 << 20, .integers(1024...67_108_864), .bytes, .clusterWide,
+        meaning: "the maximum bytes that a lane fetches from one broker of the source in a round trip")
     public static let mirrorLagLimitMilliseconds = BrokerSetting<Int64>(
         "dmq.mirror.max.lag.ms", default: 60_000, .atLeast(1), .milliseconds, .clusterWide,
         meaning: "a mirror that is more milliseconds behind its source is a problem of the cluster's health")
@@ -24,6 +27,6 @@ extension BrokerSettings {
         settings: [
             mirrorMetadataMilliseconds.descriptor, mirrorOffsetsMilliseconds.descriptor,
             mirrorQuietMilliseconds.descriptor, mirrorTimeoutMilliseconds.descriptor,
-            mirrorLagLimitMilliseconds.descriptor,
+            mirrorFetchBytes.descriptor, mirrorLagLimitMilliseconds.descriptor,
         ])
 }

@@ -38,8 +38,8 @@ final class MirroredPartition {
     /// Where the log ended a window ago, and the bytes since then.
     private var window = (end: Offset.zero, byteCount: 0)
 
-    /// The leader is at most two of these ahead of its in-sync replicas, which would otherwise fall out of
-    /// sync.
+    /// The leader is at most two of these and two responses ahead of its in-sync replicas, which would
+    /// otherwise fall out of sync.
     private static let windowByteCount = 4 << 20
     /// Shorter trouble, such as an election at the source, is not reported.
     private static let graceTime = Duration.seconds(3)

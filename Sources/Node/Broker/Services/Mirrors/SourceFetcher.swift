@@ -5,6 +5,7 @@ internal import Mirror
 internal import NodeLinks
 internal import RecordFormat
 internal import Replication
+internal import Settings
 internal import SystemIO
 internal import Transport
 
@@ -26,7 +27,6 @@ final class SourceFetcher {
     /// How long a fetch waits for records. A partition that joins the session waits as long at worst.
     static let waitMilliseconds: Int64 = 500
     private static let heldMilliseconds: Int64 = 5
-    private static let responseByteCount: Int64 = 10 << 20
     /// Under a throttle, responses are about this many to a second.
     private static let throttledResponseCount: Int64 = 10
 
@@ -76,9 +76,10 @@ final class SourceFetcher {
             return
         }
         let share = (owner.throttle.rate ?? .max) / Self.throttledResponseCount
+        let limit = Int64(core.settings[BrokerSettings.mirrorFetchBytes])
         let wait = held.isEmpty ? Self.waitMilliseconds : Self.heldMilliseconds
         let request = session.nextRequest(
-            waitMilliseconds: Int32(wait), byteCount: Int32(max(1, min(share, Self.responseByteCount))))
+            waitMilliseconds: Int32(wait), byteCount: Int32(max(1, min(share, limit))))
         owner.source.ask(request, session.versions, of: node, waitMilliseconds: wait) { [self] result in
             if isEnded { return }
             switch result {
