@@ -45,8 +45,8 @@ final class ConnectionPool: Sendable {
 
 /// The content, the deadline and the response of one HTTP request.
 ///
-/// The deadline moves with each MiB that is transferred. So one setting serves objects of all sizes, and a
-/// server cannot hold a request by sending a byte now and then.
+/// The deadline moves with each 64 KiB that are transferred. So one setting serves objects of all sizes, and
+/// a server cannot hold a request by sending a byte now and then.
 final class Transfer: WebStream {
     var upload: PartReader?
     var pace: ((Int) -> Bool)?
@@ -64,16 +64,20 @@ final class Transfer: WebStream {
     private(set) var failure: ObjectStoreError?
 
     private let pool: ConnectionPool
-    private let clock = SystemClock()
+    private let clock: any TimeSource
     private var deadline = UInt64.max
     private var byteCountSinceExtension = 0
 
     /// Enough for a page of 1,000 keys of the greatest length, and for any error.
     static let documentByteCount = 8 << 20
-    private static let progressByteCount = 1 << 20
+    /// Small enough for all threads of a broker to share a link of 500 KB/s.
+    private static let progressByteCount = 64 << 10
     private static let maximumHeaderCount = 200
 
-    init(_ pool: ConnectionPool) { self.pool = pool }
+    init(_ pool: ConnectionPool, clock: any TimeSource = SystemClock()) {
+        self.pool = pool
+        self.clock = clock
+    }
 
     var isSuccess: Bool { (200..<300).contains(status) }
 

@@ -80,7 +80,7 @@ extension BrokerSettings {
     public static let storeTimeoutMilliseconds = BrokerSetting<Int>(
         "dmq.remote.storage.timeout.ms", default: 15_000, .integers(100...600_000), .milliseconds,
         meaning: "milliseconds after which a request to the store fails unless it has transferred"
-            + " another MiB")
+            + " another 64 KiB")
     public static let storeRetries = BrokerSetting<Int>(
         "dmq.remote.storage.retries", default: 3, .integers(0...20),
         meaning: "how often a request to the store is repeated after a time-out or an error of the server")
