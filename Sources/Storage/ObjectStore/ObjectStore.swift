@@ -20,6 +20,9 @@ public protocol ObjectStore: AnyObject, Sendable {
     /// - Returns: their number, which is smaller than `target` only at the end of the object.
     func read(_ key: String, at position: Int64, into target: BufferSlice) throws(ObjectStoreError) -> Int
 
+    /// Passes all pieces of `scan` to its receiver. An object that ends before them counts as damaged.
+    func read(_ key: String, _ scan: ObjectScan) throws(ObjectStoreError)
+
     /// A whole object. One of more than `maximumByteCount` bytes counts as damaged.
     func get(_ key: String, maximumByteCount: Int) throws(ObjectStoreError) -> [UInt8]
 
@@ -121,6 +124,14 @@ extension ObjectStore {
     /// Stores an object from memory.
     public func put(_ key: String, _ bytes: [UInt8]) throws(ObjectStoreError) {
         try put(key, [.bytes(bytes)], pace: { _ in true })
+    }
+
+    /// Reads each piece by itself, which suits a store without latency.
+    public func read(_ key: String, _ scan: ObjectScan) throws(ObjectStoreError) {
+        while let room = scan.room {
+            if try read(key, at: scan.position, into: room) < room.byteCount { throw scan.shortfall }
+            try scan.finishPiece(room)
+        }
     }
 
     /// All pages of a listing.

@@ -202,12 +202,30 @@ public struct BucketReader: Sendable {
         let buffer =
             pool?.takeAlways(byteCount: chunk.byteCount) ?? IOBuffer.forJob(byteCount: chunk.byteCount)
         let (key, batches) = (keys.key(of: segment), BufferSlice(buffer, 0..<chunk.byteCount))
-        guard try store.read(key, at: chunk.position, into: batches) == chunk.byteCount,
-            CRC32C.checksum(batches.bytes) == chunk.checksum
-        else {
+        let count = try store.read(key, at: chunk.position, into: batches)
+        try check(BufferSlice(buffer, 0..<count), chunk, key)
+        return batches
+    }
+
+    /// Reads and checks all chunks of a segment with one request, as they were uploaded.
+    func verify(_ chunks: [SegmentIndex.Chunk], of segment: RemoteSegment, _ keys: PartitionKeys)
+        throws(ObjectStoreError)
+    {
+        let key = keys.key(of: segment)
+        let scan = ObjectScan(byteCounts: chunks.map(\.byteCount)) {
+            number, batches throws(ObjectStoreError) in
+            try check(batches, chunks[number], key)
+            _ = try table(of: batches, chunks[number], of: segment, keys)
+        }
+        try store.read(key, scan)
+    }
+
+    private func check(_ batches: BufferSlice, _ chunk: SegmentIndex.Chunk, _ key: String)
+        throws(ObjectStoreError)
+    {
+        guard batches.byteCount == chunk.byteCount, CRC32C.checksum(batches.bytes) == chunk.checksum else {
             throw damage(key, "the checksum of the \(chunk.byteCount) bytes at \(chunk.position) is wrong")
         }
-        return batches
     }
 
     /// Finds the batches in a chunk that `read` has returned.

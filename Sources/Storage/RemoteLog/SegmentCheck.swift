@@ -33,9 +33,8 @@ public struct SegmentCheck: Sendable {
         if size == segment.objectByteCount, !readsRecords { return nil }
         do throws(ObjectStoreError) {
             // A repair can change the size, so the index decides.
-            for chunk in try reader.index(of: segment, keys).chunks where readsRecords {
-                _ = try reader.table(of: reader.read(chunk, of: segment, keys), chunk, of: segment, keys)
-            }
+            let chunks = try reader.index(of: segment, keys).chunks
+            if readsRecords { try reader.verify(chunks, of: segment, keys) }
             return nil
         } catch {
             guard error.kind == .damaged, size != segment.objectByteCount else { return error }

@@ -15,6 +15,7 @@ final class S3Client: Sendable {
         var content: [ObjectPart]?
         var pace: ((Int) -> Bool)?
         var target: BufferSlice?
+        var scan: ObjectScan?
         var maximumByteCount = Transfer.documentByteCount
         /// Statuses of errors that the caller expects.
         var accepted: [Int] = []
@@ -58,13 +59,19 @@ final class S3Client: Sendable {
         var failureCount = 0
         while true {
             var throttle: UInt64?
+            let position = request.scan?.position
             do throws(ObjectStoreError) {
                 return try activity.request(request.operation) { () throws(ObjectStoreError) -> Value in
                     try interpret(attempt(request, throttle: &throttle))
                 }
             } catch {
+                if let rejection = request.scan?.rejection { throw rejection }
+                // A scan continues where it has failed, so each piece has its own retries.
+                if request.scan?.position != position { failureCount = 0 }
                 let limit = throttle == nil ? retryCount : throttledRetryCount
-                guard error.kind == .unavailable || error.kind == .damaged, failureCount < limit else {
+                guard error.kind == .unavailable || error.kind == .damaged, failureCount < limit,
+                    request.scan?.isComplete != true
+                else {
                     let subject = request.key.map { "\(address.url)/\($0)" } ?? address.url
                     throw ObjectStoreError(error.kind, "\(request.operation.rawValue) \(subject): \(error)")
                 }
@@ -80,9 +87,11 @@ final class S3Client: Sendable {
     private func attempt(_ request: Request, throttle: inout UInt64?) throws(ObjectStoreError) -> Transfer {
         let keys = try credentials.current()
         let (method, permission) = request.operation.terms
+        var headers = request.headers
+        if let scan = request.scan { headers["range"] = scan.beginRequest() }
         var signed = SignedRequest(
             method: method, path: address.path(of: request.key), query: request.query,
-            headers: request.headers.merging(request.operation == .put ? uploadHeaders : [:]) { $1 })
+            headers: headers.merging(request.operation == .put ? uploadHeaders : [:]) { $1 })
         // The signed headers have the content's checksum. SHA-256 would cost more than the whole upload.
         if request.content != nil { signed.contentHash = "UNSIGNED-PAYLOAD" }
         let server = "\(address.scheme)://\(address.host)"
@@ -96,6 +105,7 @@ final class S3Client: Sendable {
         transfer.upload = request.content.map { PartReader($0) }
         transfer.pace = request.pace
         transfer.target = request.target
+        transfer.scan = request.scan
         transfer.maximumByteCount = request.maximumByteCount
         try pool.send(web, transfer, server: server)
 

@@ -81,6 +81,14 @@ final class S3Store: ObjectStore {
         }
     }
 
+    func read(_ key: String, _ scan: ObjectScan) throws(ObjectStoreError) {
+        if scan.isComplete { return }
+        let request = S3Client.Request(operation: .get, key: key, scan: scan)
+        try client.send(request) { _ throws(ObjectStoreError) in
+            if !scan.isComplete { throw scan.shortfall }
+        }
+    }
+
     func get(_ key: String, maximumByteCount: Int) throws(ObjectStoreError) -> [UInt8] {
         let request = S3Client.Request(operation: .get, key: key, maximumByteCount: maximumByteCount)
         return try client.send(request, interpret: Self.verifiedBody)

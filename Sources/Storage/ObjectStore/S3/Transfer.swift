@@ -52,6 +52,8 @@ final class Transfer: WebStream {
     var pace: ((Int) -> Bool)?
     /// Takes the body of a response with status 206.
     var target: BufferSlice?
+    /// Takes that body instead, piece by piece.
+    var scan: ObjectScan?
     /// For `body`.
     var maximumByteCount = Transfer.documentByteCount
 
@@ -116,11 +118,22 @@ final class Transfer: WebStream {
     }
 
     func receiveBody(_ bytes: RawSpan) -> Bool {
+        do throws(ObjectStoreError) {
+            if status == 206, let scan { try scan.receive(bytes) } else { try collect(bytes) }
+        } catch {
+            failure = error
+            return false
+        }
+        countProgress(bytes.byteCount)
+        pool.activity.countBytes(received: bytes.byteCount)
+        return true
+    }
+
+    private func collect(_ bytes: RawSpan) throws(ObjectStoreError) {
         let target = status == 206 ? target : nil
         let limit = target?.byteCount ?? (isSuccess ? maximumByteCount : Self.documentByteCount)
         guard bytes.byteCount <= limit - targetByteCount - body.count else {
-            failure = ObjectStoreError(.damaged, "the answer has more than \(limit) bytes")
-            return false
+            throw ObjectStoreError(.damaged, "the answer has more than \(limit) bytes")
         }
         if let target {
             target.buffer.copy(bytes, to: target.range.lowerBound + targetByteCount)
@@ -128,9 +141,6 @@ final class Transfer: WebStream {
         } else {
             body += [UInt8](copying: bytes)
         }
-        countProgress(bytes.byteCount)
-        pool.activity.countBytes(received: bytes.byteCount)
-        return true
     }
 
     func shouldContinue() -> Bool {
