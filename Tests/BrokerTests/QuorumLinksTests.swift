@@ -1,6 +1,7 @@
 import KafkaProtocol
 import NodeLinks
 import RaftController
+import Security
 import SystemIO
 import Testing
 
@@ -46,5 +47,26 @@ import Testing
         fixture.core.peers.isolate(from: [2], ignoring: [2])
         let port = try Socket.listen().port()
         #expect(failure(fixture, port: port, after: 3_000) == nil)
+    }
+
+    @Test("A voter that has to log in connects to the other followers before an election")
+    func prepared() throws {
+        let fixture = try LaneFixture()
+        let (leader, follower) = (try Socket.listen(), try Socket.listen())
+        try follower.setNonBlocking()
+        let ports = [try leader.port(), try follower.port()]
+        var configuration = LinkConfiguration(clientID: "voter")
+        configuration.login = SaslLogin(.plain, user: "node", password: "secret")
+        let peers = PeerLinks(fixture.core.lane, configuration, fixture.core.peers.resolver, seed: 1)
+        defer { withExtendedLifetime(leader) { peers.close() } }
+        let links = QuorumLinks(peers, milliseconds: 500, longestMilliseconds: 4_000) {
+            NodeAddress(host: "127.0.0.1", port: ports[Int($0) - 2])
+        }
+        links.otherVoters = { [2, 3] }
+        links.send(.fetch(FetchRequest()), to: 2, progress: {}) { _ in }
+        fixture.settle()
+        var count = 0
+        while case .accepted = follower.acceptNow() { count += 1 }
+        #expect(count == 2)
     }
 }

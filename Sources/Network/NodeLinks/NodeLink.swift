@@ -121,6 +121,9 @@ public final class NodeLink: RPCChannelDelegate {
         if !inFlight.isEmpty { drop(reason) }
     }
 
+    /// Opens the connection before a request needs it.
+    public func prepare() { if state == .idle { open() } }
+
     /// Closes an unused connection. The next request opens it again.
     public func retire() {
         if state != .ready || openCount > 0 { return }

@@ -45,6 +45,10 @@ final class LocalQuorumMember: TimerHandler {
             core.peers, milliseconds: own.times.request, longestMilliseconds: own.times.longestRequest
         ) { [weak self] id in self?.address(ofController: id) }
         links.diskDelay = { [weak self] in self?.controller.diskDelay ?? .zero }
+        links.otherVoters = { [weak self, id = core.nodeID] in
+            let voters = self?.controller.voterIDs ?? []
+            return voters.contains(id) ? voters.filter { $0 != id } : []
+        }
         links.notReached = { [weak self] id, address in
             guard let self, id >= 0 else { return }
             let candidates = addresses(ofVoter: id)

@@ -76,7 +76,7 @@ final class PeerLinks {
         let use: Use
     }
 
-    private let lane: Lane
+    let lane: Lane
     private let configuration: LinkConfiguration
     private let controllers: LinkConfiguration
     let resolver: NameResolver
@@ -119,10 +119,22 @@ final class PeerLinks {
         if isolatedNodes.contains(node) {
             return held.add(HeldRequests.Request(exchange: exchange, node: node, address: address, use: use))
         }
-        let key = Key(node: node, use: use)
+        link(Key(node: node, use: use), at: address).send(exchange)
+    }
+
+    /// Whether a new connection to a controller needs the round trips of TLS or SASL.
+    var securesControllers: Bool { controllers.tls != nil || controllers.login != nil }
+
+    /// Opens a connection before a request needs it.
+    func prepare(_ node: Int32, at address: NodeAddress, _ use: Use) {
+        if isClosed || isolatedNodes.contains(node) { return }
+        link(Key(node: node, use: use), at: address).prepare()
+    }
+
+    private func link(_ key: Key, at address: NodeAddress) -> NodeLink {
         let link = links[key] ?? makeLink(key, address)
         link.move(to: address)
-        link.send(exchange)
+        return link
     }
 
     /// Nil before the first request.

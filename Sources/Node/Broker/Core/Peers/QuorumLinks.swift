@@ -4,6 +4,7 @@ internal import NodeLinks
 internal import RaftController
 internal import RecordFormat
 internal import SystemIO
+internal import Transport
 
 /// Carries the requests of this node's controller to the other members of the quorum. On the first lane.
 final class QuorumLinks: QuorumPeers {
@@ -14,10 +15,16 @@ final class QuorumLinks: QuorumPeers {
     private let address: (Int32) -> NodeAddress?
     /// The latest fetch from each node.
     private var transfers: [Int32: (exchange: QuorumExchange, address: NodeAddress)] = [:]
+    private var preparationTime: UInt64 = 0
     /// Called when a member was not reached at an address.
     var notReached: (Int32, NodeAddress) -> Void = { _, _ in }
+    /// The other voters, if this node is one.
+    var otherVoters: () -> [Int32] = { [] }
     /// How much longer slow disks may hold up a response.
     var diskDelay: () -> Duration = { .zero }
+
+    /// How often closed connections to other voters are opened again.
+    private static let preparationMilliseconds: Int64 = 1_000
 
     /// - Parameters:
     ///   - milliseconds: the time-out of requests to a node that is being added as a voter.
@@ -60,6 +67,18 @@ final class QuorumLinks: QuorumPeers {
         exchange.progress = progress
         exchange.notConnected = { [weak self] in self?.notReached(node, address) }
         links.send(exchange, to: node, at: address, use)
+        if request.isTransfer { prepareForElection() }
+    }
+
+    /// Over a distance, a login takes longer than a new leader waits for the first fetches.
+    private func prepareForElection() {
+        guard links.securesControllers, links.lane.now >= preparationTime else { return }
+        preparationTime = links.lane.moment(afterMilliseconds: Self.preparationMilliseconds)
+        for voter in otherVoters() {
+            guard let address = address(voter) else { continue }
+            links.prepare(voter, at: address, .elections)
+            links.prepare(voter, at: address, .metadataLog)
+        }
     }
 }
 
