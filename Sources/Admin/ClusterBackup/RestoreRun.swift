@@ -273,6 +273,8 @@ public final class RestoreRun {
         var open = restores
         let producer = try Producer(client, Self.producerConfiguration)
         let failure = Locked<String?>(nil)
+        let clock = SystemClock()
+        var window = RestoreWindow(now: clock.monotonicNanoseconds())
         while !open.isEmpty {
             var left: [PartitionRestore] = []
             for partition in open {
@@ -289,6 +291,11 @@ public final class RestoreRun {
                 }
                 progress.add(records: Int64(batch.header.recordCount), bytes: batch.bytes.byteCount)
                 try await pace.add(batch.bytes.byteCount)
+                window.add(batch.bytes.byteCount)
+                if window.isFull {
+                    try await producer.flush()
+                    window.reopen(now: clock.monotonicNanoseconds())
+                }
                 if let text = failure.withLock({ $0 }) { throw CommandFailure(text) }
             }
             open = left
