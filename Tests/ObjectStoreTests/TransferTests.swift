@@ -30,16 +30,18 @@ import Testing
         let scan = ObjectScan(byteCounts: [2, 4, 1]) { number, piece in
             pieces[number] = String(decoding: piece.range.map { piece.buffer.byte(at: $0) }, as: UTF8.self)
         }
-        func respond(to range: String, _ status: Int, _ parts: String...) throws -> Bool {
+        func respond(to range: String, _ status: Int, from first: Int, _ parts: String...) throws -> Bool {
             #expect(scan.beginRequest() == range)
             let transfer = try makeTransfer()
             transfer.scan = scan
             transfer.receiveHeader("HTTP/1.1 \(status)")
+            transfer.receiveHeader("Content-Range: bytes \(first)-6/7")
             return parts.map { Array($0.utf8) }.allSatisfy { transfer.receiveBody($0.span.bytes) }
         }
-        #expect(try respond(to: "bytes=0-6", 206, "a", "bcd"))
-        #expect(try respond(to: "bytes=2-6", 503, "slow down"))
-        #expect(try !respond(to: "bytes=2-6", 206, "cdefg", "excess"))
+        #expect(try respond(to: "bytes=0-6", 206, from: 0, "a", "bcd"))
+        #expect(try respond(to: "bytes=2-6", 503, from: 2, "slow down"))
+        #expect(try !respond(to: "bytes=2-6", 206, from: 0, "abcd"))
+        #expect(try !respond(to: "bytes=2-6", 206, from: 2, "cdefg", "excess"))
         #expect(pieces == [0: "ab", 1: "cdef", 2: "g"])
     }
 }

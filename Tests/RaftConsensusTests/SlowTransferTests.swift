@@ -51,6 +51,15 @@ import Testing
         #expect(node.role == .prospective)
     }
 
+    @Test("a keep-alive does not make a replica seem caught up")
+    func keepAlive() {
+        var progress = FollowerProgress()
+        progress.fetched(from: 1, leaderEnd: 5, at: .seconds(1))
+        progress.heard(at: .seconds(9))
+        progress.fetched(from: 5, leaderEnd: 8, at: .seconds(10))
+        #expect(progress.lastCaughtUp == .seconds(1))
+    }
+
     @Test("after a stall, a snapshot continues only in the same epoch", arguments: [5, 6] as [Int32])
     mutating func stall(epoch: Int32) throws {
         node.tick(now: .seconds(1))

@@ -293,7 +293,8 @@ public final class RestoreRun {
                 try await pace.add(batch.bytes.byteCount)
                 window.add(batch.bytes.byteCount)
                 if window.isFull {
-                    try await producer.flush()
+                    // The completions report failures, with the advice how to continue.
+                    try? await producer.flush()
                     window.reopen(now: clock.monotonicNanoseconds())
                 }
                 if let text = failure.withLock({ $0 }) { throw CommandFailure(text) }

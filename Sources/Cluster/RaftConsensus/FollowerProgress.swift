@@ -19,6 +19,8 @@ struct FollowerProgress: Hashable, Sendable {
     /// When the replica was last caught up with the leader's log end offset.
     private(set) var lastCaughtUp: Duration?
     private var leaderEndAtLastFetch: RaftOffset?
+    /// When `leaderEndAtLastFetch` was noted. A keep-alive moves only `lastFetch`.
+    private var leaderEndTime = Duration.zero
     var parked: ParkedFetch?
 
     /// Records a request that shows that the replica is alive, but not how far its log matches.
@@ -28,12 +30,13 @@ struct FollowerProgress: Hashable, Sendable {
     mutating func fetched(from offset: RaftOffset, leaderEnd: RaftOffset, at now: Duration) {
         if offset >= leaderEnd {
             lastCaughtUp = now
-        } else if let before = leaderEndAtLastFetch, let lastFetch, offset >= before {
+        } else if let before = leaderEndAtLastFetch, offset >= before {
             // The replica now has all records that the leader had at the replica's previous fetch. So it
             // counts as caught up at the time of that fetch.
-            lastCaughtUp = max(lastCaughtUp ?? lastFetch, lastFetch)
+            lastCaughtUp = max(lastCaughtUp ?? leaderEndTime, leaderEndTime)
         }
         leaderEndAtLastFetch = leaderEnd
+        leaderEndTime = now
         lastFetch = now
         endOffset = max(endOffset ?? offset, offset)
     }

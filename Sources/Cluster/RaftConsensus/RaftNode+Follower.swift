@@ -77,7 +77,7 @@ extension RaftNode {
         now = max(now, time)
         inFlight.deadline = now + withBackoff(configuration.requestTimeout)
         let isFromLeader = request.receiver == leaderID
-        if isFromLeader || !mayStand { electionDeadline = now + fetchDeadline() }
+        if isFromLeader { noteLeaderHeard() } else if !mayStand { electionDeadline = now + fetchDeadline() }
         // The leader cannot see its response arrive, and resigns unless it hears from a majority.
         if isFromLeader, now >= inFlight.lastSent + configuration.fetchTimeout / 2 {
             inFlight.lastSent = now
@@ -112,11 +112,15 @@ extension RaftNode {
             return false
         }
         fetching.needsPromptAnswer = false
+        noteLeaderHeard()
+        return true
+    }
+
+    private mutating func noteLeaderHeard() {
         hasHeardFromLeader = true
         doubtsLeader = false
         leaderLoss = nil
         electionDeadline = now + fetchDeadline()
-        return true
     }
 
     mutating func handle(_ answer: FetchAnswer, _ message: RaftMessage) {

@@ -12,6 +12,7 @@ public final class ObjectScan {
     private(set) var rejection: ObjectStoreError?
     private var byteCounts: ArraySlice<Int>
     private var filledByteCount = 0
+    private var requestedPosition: Int64 = 0
     private let buffer: IOBuffer
     private let receiver: Receiver
 
@@ -43,11 +44,16 @@ public final class ObjectScan {
     /// Drops what a failed request has left of a piece, and returns the Range header for the next request.
     func beginRequest() -> String {
         filledByteCount = 0
+        requestedPosition = position
         return "bytes=\(position)-\(position + Int64(byteCounts.reduce(0, +)) - 1)"
     }
 
     /// Takes the next bytes of the response.
-    func receive(_ bytes: RawSpan) throws(ObjectStoreError) {
+    func receive(_ bytes: RawSpan, contentRange: String?) throws(ObjectStoreError) {
+        // The receiver would take other bytes for damage of the object.
+        guard contentRange?.hasPrefix("bytes \(requestedPosition)-") == true else {
+            throw ObjectStoreError(.damaged, "the answer is not the range from \(requestedPosition)")
+        }
         var start = 0
         while start < bytes.byteCount {
             guard let room else { throw ObjectStoreError(.damaged, "the answer is longer than the range") }

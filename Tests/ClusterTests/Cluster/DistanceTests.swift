@@ -145,7 +145,8 @@ extension ScriptedCluster {
 
     fileprivate func createLargeTopic(replicas: [Int32]) throws -> TopicPartition {
         let settings = ["segment.bytes": "100000000", "min.insync.replicas": "1"]
-        return try create(site.topic, count: ClusterSimulation.partitionCount, replicas: replicas, settings)[0]
+        let count = ClusterSimulation.partitionCount
+        return try create(site.topic, count: count, replicas: replicas, settings)[0]
     }
 
     fileprivate func write(byteCount: Int, times: Int = 1) throws {

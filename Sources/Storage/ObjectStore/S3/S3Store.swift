@@ -83,7 +83,7 @@ final class S3Store: ObjectStore {
 
     func read(_ key: String, _ scan: ObjectScan) throws(ObjectStoreError) {
         if scan.isComplete { return }
-        let request = S3Client.Request(operation: .get, key: key, scan: scan)
+        let request = S3Client.Request(operation: .get, key: key, scan: scan, accepted: [416])
         try client.send(request) { _ throws(ObjectStoreError) in
             if !scan.isComplete { throw scan.shortfall }
         }

@@ -119,7 +119,11 @@ final class Transfer: WebStream {
 
     func receiveBody(_ bytes: RawSpan) -> Bool {
         do throws(ObjectStoreError) {
-            if status == 206, let scan { try scan.receive(bytes) } else { try collect(bytes) }
+            if status == 206, let scan {
+                try scan.receive(bytes, contentRange: headers["content-range"])
+            } else {
+                try collect(bytes)
+            }
         } catch {
             failure = error
             return false
