@@ -11,7 +11,7 @@ struct SocketAllowance {
     /// The kernel grows few buffers beyond this size, so sockets with this allowance are left alone.
     static let unlimited = 8 << 20
     private static let least = 32 << 10
-    /// Encrypted bytes are copies, where sendfile only refers to the page cache. More of them gain no speed.
+    /// Encrypted bytes are copies, where sendfile only refers to the page cache.
     static let encryptedByteCount = 1 << 20
 
     init(budgetByteCount: Int) { self.budgetByteCount = budgetByteCount }

@@ -3,8 +3,8 @@ internal import Synchronization
 
 /// A part of a pool's memory for one purpose, so that other purposes cannot use it up. It is thread-safe.
 ///
-/// A share gives out buffers until it has reached its limit, so the last one may exceed the limit. A buffer
-/// of any size is therefore granted in its turn, and small ones cannot keep a large one waiting.
+/// A share gives out buffers until it has reached its limit, so the last one may exceed the limit. Waiters
+/// are served first in, first out, so small requests cannot starve a large one.
 public final class BufferShare: Sendable {
     public let limitByteCount: Int
     private let pool: BufferPool

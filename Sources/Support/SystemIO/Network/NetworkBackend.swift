@@ -180,8 +180,8 @@ struct SharedReceiveMemory {
     /// The size of a buffer, and what must be left of it for a receive to begin.
     static let bufferByteCount = 512 << 10
     static let leastByteCount = 64 << 10
-    /// What a receive gets when the memory is used up. It is enough for a heartbeat, or to learn the length
-    /// of a frame, and little enough that every connection may hold it.
+    /// The buffer size when the share is exhausted. It fits a heartbeat request or a frame's length prefix.
+    /// Each connection can exceed the share by this much, which is 15 MiB for 15,000 connections.
     static let scarceByteCount = 1 << 10
 
     init(pool: BufferShare) { self.pool = pool }
