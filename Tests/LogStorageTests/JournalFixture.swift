@@ -14,6 +14,7 @@ final class JournalFixture {
     private(set) var logs: [PartitionLog] = []
     private var options = JournalOptions()
     private let tailByteCount: Int
+    private var configuration = LogStoreConfiguration(directoryPaths: ["/data"])
     private var journals: Journals?
     private var otherLanes: [LogManager] = []
     private var generator = SeededGenerator(seed: 1)
@@ -22,7 +23,11 @@ final class JournalFixture {
     static let topicID = TopicID(UniqueID(high: 8, low: 9))
 
     /// Each log gets one record, "first", which is synced in its segment.
-    init(logCount: Int = 1, journalByteCount: Int = 256 << 10, tailByteCount: Int = 1 << 20) throws {
+    init(
+        logCount: Int = 1, journalByteCount: Int = 256 << 10, tailByteCount: Int = 1 << 20,
+        openSegmentLimit: Int = .max
+    ) throws {
+        configuration.openSegmentLimit = openSegmentLimit
         self.tailByteCount = tailByteCount
         disk = SimulatedDisk(trace: trace)
         options.demandCount = 0
@@ -119,7 +124,7 @@ final class JournalFixture {
     func start() throws {
         let fileSystem = disk.mount()
         let store = try LogStore(
-            LogStoreConfiguration(directoryPaths: ["/data"]), fileSystem: fileSystem, timeSource: disk.clock,
+            configuration, fileSystem: fileSystem, timeSource: disk.clock,
             logger: sink.logger(), newID: { UniqueID(high: 5, low: 6) })
         let queue = SimulatedAppendQueue(fileSystem, seed: 1)
         journals = Journals(

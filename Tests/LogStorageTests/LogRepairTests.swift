@@ -129,6 +129,44 @@ struct LogRepairTests {
         #expect(aborted(at: 0) == nil)
     }
 
+    private func closeFiles() throws {
+        repeat {
+            node.manager.lane.flush()
+            try log.syncNow()
+        } while try log.closeActiveSegment(startsSyncs: true)
+        #expect(node.store.fileBudget.usedCount == 0)
+    }
+
+    @Test("a transaction index that the cache has closed takes more entries, and its removal is noticed")
+    func closedIndex() throws {
+        for sequence: Int32 in 0..<2 {
+            try transact(sequence, isAbort: true)
+            try closeFiles()
+        }
+        #expect(aborted(at: 0) == [0] && aborted(at: 2) == [2])
+        try closeFiles()
+        node.disk.erase(path(.transactionIndex))
+        #expect(aborted(at: 0) == nil)
+    }
+
+    @Test(
+        "a file that is removed while the cache has closed it is repaired",
+        arguments: [LogFileKind.log, .offsetIndex, .timeIndex])
+    func removedWhileClosed(kind: LogFileKind) throws {
+        try node.append(10, to: log)
+        try closeFiles()
+        let batches = Array(try #require(node.disk.writtenBytes(path(.log))).prefix(10 * size))
+        node.disk.erase(path(kind))
+        try check(at: .zero)
+        for _ in 0..<2 {
+            try repair(from: kind == .log ? batches : [])
+            try log.syncNow()
+            try node.manager.checkpoint()
+        }
+        try node.append(1, to: log)
+        #expect(try log.damagedParts.isEmpty && values(of: log).count == 11)
+    }
+
     @Test("a lost segment of an adopted log may have had an abort marker")
     func adopted() throws {
         try transact(0, isAbort: true, rollsBetween: true)

@@ -40,6 +40,10 @@ public final class SimulatedDisk: @unchecked Sendable {
     var usedPages = 0
     /// Files that are open now, mappings not counted: the descriptors of all processes.
     public internal(set) var openFileCount = 0
+    /// The mappings of all processes.
+    public internal(set) var mappingCount = 0
+    /// The most descriptors and mappings that were open at once.
+    public var peakCounts = (files: 0, mappings: 0)
     private(set) var powerIsOff = false
     private var capacityPages: Int?
     private var nextNumber = 1

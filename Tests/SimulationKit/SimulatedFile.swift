@@ -233,12 +233,15 @@ final class SimulatedMapping: MappingOwner, @unchecked Sendable {
         base = memory.map(byteCount)
         self.access = access
         inode.openCount += 1
+        disk.mappingCount += 1
+        disk.peakCounts.mappings = max(disk.peakCounts.mappings, disk.mappingCount)
         inode.addMapping(byteCount: byteCount, isWritable: access == .readWrite)
     }
 
     deinit {
         disk.lock.withLock {
             memory.unmap()
+            disk.mappingCount -= 1
             if process.isAlive { inode.removeMapping(isWritable: access == .readWrite) }
             disk.close(inode, process)
         }
@@ -266,7 +269,12 @@ final class SimulatedMapping: MappingOwner, @unchecked Sendable {
 }
 
 extension SimulatedDisk {
-    func noteOpen(_ change: Int) { lock.withLock { openFileCount += change } }
+    func noteOpen(_ change: Int) {
+        lock.withLock {
+            openFileCount += change
+            peakCounts.files = max(peakCounts.files, openFileCount)
+        }
+    }
 
     /// A file or a mapping was let go by its process.
     func close(_ inode: SimulatedInode, _ process: Incarnation) {

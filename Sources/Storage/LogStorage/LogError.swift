@@ -77,8 +77,9 @@ extension LogError: CustomStringConvertible {
         case .tooManyOpenFiles(let path):
             return
                 "no descriptor or mapping is left for files in log directory \(path); raise the limit of "
-                + "open files (ulimit -n, LimitNOFILE) or of mappings (vm.max_map_count), or have fewer "
-                + "partitions and connections on this broker"
+                + "open files (ulimit -n, LimitNOFILE) or of mappings (vm.max_map_count), and "
+                + "dmq.open.segments.max if it is set, or have fewer "
+                + "busy partitions and connections on this broker"
         case .offsetOutOfRange(let requested, let start, let end):
             return "offset \(requested) is not within the log, which holds \(start) up to \(end)"
         case .batch(let error, let index): return "batch \(index) of the append is invalid: \(error)"

@@ -51,7 +51,7 @@ public final class LogManager: RecoveryPointKeeper {
     /// Adds a log that `LogStore.recoverLogs` has recovered to this lane.
     @discardableResult
     public func adopt(_ recovered: RecoveredPartition) throws(LogError) -> PartitionLog {
-        let log = try PartitionLog(recovered, lane: lane)
+        let log = PartitionLog(recovered, lane: lane)
         if let highWatermark = checkpoints(of: log)?[log.partition].highWatermark {
             log.advanceHighWatermark(to: highWatermark)
         }
@@ -231,7 +231,6 @@ public final class LogManager: RecoveryPointKeeper {
     /// - Returns: the number of deleted segments, as `deleteOldSegments` does.
     @discardableResult
     public func maintain(removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void = { $1() }) -> Int {
-        // First, because a log keeps its files open while the jobs of retention run.
         for log in logs.values where log.directory.failure == nil { log.releaseUnusedFiles() }
         let deleted = deleteOldSegments()
         var removals: [FileRemoval] = []

@@ -23,6 +23,8 @@ public struct LogStoreConfiguration: Sendable {
     public var recycleByteCount: Int64 = 0
     /// `num.recovery.threads.per.data.dir`.
     public var recoveryThreadsPerDirectory = 2
+    /// `dmq.open.segments.max`; see `FileBudget`.
+    public var openSegmentLimit = Int.max
 
     public init(directoryPaths: [String]) { self.directoryPaths = directoryPaths }
 }
@@ -121,6 +123,7 @@ public final class OpenedDirectory: Sendable {
 public final class LogStore: Sendable {
     public let directories: [OpenedDirectory]
     public let clusterID: String
+    public let fileBudget: FileBudget
     let logger: Logger
     let configuration: LogStoreConfiguration
     let timeSource: any TimeSource
@@ -149,6 +152,7 @@ public final class LogStore: Sendable {
         self.configuration = configuration
         self.timeSource = timeSource
         self.logger = logger.named("store")
+        fileBudget = FileBudget(limit: configuration.openSegmentLimit)
         guard !configuration.directoryPaths.isEmpty else { throw .noDirectory }
         var opened: [OpenedDirectory] = []
         var clusterID = configuration.clusterID
@@ -159,7 +163,7 @@ public final class LogStore: Sendable {
             }
             let opener = DirectoryOpener(
                 path: path, configuration: configuration, fileSystem: fileSystem, timeSource: timeSource,
-                logger: logger,
+                logger: logger, fileBudget: fileBudget,
                 run: run ?? { jobs in for job in jobs { job() } })
             do throws(DirectoryOpener.Failure) {
                 let next = try opener.open(clusterID: &clusterID, newID: newID)

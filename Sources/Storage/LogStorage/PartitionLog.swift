@@ -96,7 +96,7 @@ public final class PartitionLog {
     public internal(set) var highWatermark: Offset
 
     /// Opens a recovered log for use on `lane`, the thread that will own it.
-    public init(_ recovered: RecoveredPartition, lane: LogLane) throws(LogError) {
+    public init(_ recovered: RecoveredPartition, lane: LogLane) {
         let contents = recovered.contents
         partition = recovered.opening.partition
         topicID = contents.topicID
@@ -122,15 +122,11 @@ public final class PartitionLog {
         checkpointed = CheckpointedOffsets(
             recoveryPoint: contents.checkpointedRecoveryPoint,
             logStartOffset: contents.checkpointedLogStartOffset)
-        do {
-            commit = try GroupCommit(
-                segment: contents.segments.active,
-                endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, queue: lane.queue,
-                disk: lane.disk(of: directory))
-        } catch {
-            throw LogError(reading: error)
-        }
+        commit = GroupCommit(
+            segment: contents.segments.active, endOffset: contents.logEndOffset,
+            syncedEndOffset: contents.recoveryPoint, queue: lane.queue, disk: lane.disk(of: directory))
         commit.log = self
+        commit.disk.files.add(self)
         checkOffsets()
         followRemoteTier()
         // Add jitter, so that logs created or opened together do not all roll at the same time.
@@ -142,7 +138,7 @@ public final class PartitionLog {
     public static func open(
         _ opening: LogOpening, in directory: LogDirectory, lane: LogLane
     ) throws(LogError) -> PartitionLog {
-        try PartitionLog(try recover(opening, in: directory, lane.scanContext), lane: lane)
+        PartitionLog(try recover(opening, in: directory, lane.scanContext), lane: lane)
     }
 
     /// Recovers a log's files: the first step of opening it. Runs on any thread, with that thread's
@@ -185,6 +181,7 @@ public final class PartitionLog {
         commit = GroupCommit(after: commit, queue: lane.queue, disk: lane.disk(of: directory))
         commit.log = self
         isLeavingLane = false
+        commit.disk.files.add(self)
     }
 
     /// The offset that the next record will get (LEO).
@@ -243,11 +240,10 @@ public final class PartitionLog {
     /// - Parameter inBackground: a log with a topic ID does not wait, but holds its appends back until then.
     private func settle(inBackground: Bool) throws(LogError) {
         guard let pendingCreation else { return }
+        if inBackground { try admitAppend() }
         try directory.writing {
             let syncs = try pendingCreation.prepareSyncs(of: segments.active, in: place)
-            if inBackground, pendingCreation.topicID != nil,
-                commit.disk.heldFileCount < LaneDisk.heldFileLimit
-            {
+            if inBackground, pendingCreation.topicID != nil, commit.disk.mayHoldFiles {
                 commit.sync(syncs, for: .creation)
             } else {
                 try syncs.perform()
@@ -387,12 +383,8 @@ public final class PartitionLog {
         for segment in segments.all { segment.releaseFiles() }
     }
 
-    /// Closes the descriptors and mappings of segments that are not read any more.
-    func releaseUnusedFiles() {
-        // A compacted segment cannot be opened again by its name until its swap has ended.
-        if hasFileWork { return }
-        for segment in segments.all { segment.releaseUnused() }
+    deinit {
+        commit.abandon()
+        commit.disk.files.remove(self)
     }
-
-    deinit { commit.abandon() }
 }

@@ -42,6 +42,7 @@ extension NodeMetrics {
         writeDirectories(&writer)
         writeJournals(&writer)
         writeColdReads(&writer)
+        writeOpenSegments(&writer)
         var syncTimes: [String: HistogramTable] = [:]
         for (path, times) in lanes.flatMap(\.syncTimes) {
             let none = HistogramTable(rowCount: 1, bounds: times.bounds)
@@ -83,6 +84,21 @@ extension NodeMetrics {
         writer.write(
             "dmq_tail_memory_bytes", .gauge, "memory for journaled records that their segments lack so far",
             lanes.first?.tailByteCount ?? 0)
+    }
+
+    private func writeOpenSegments(_ writer: inout some MetricWriter) {
+        let budget = lanes.first?.fileBudget
+        writer.write(
+            "dmq_open_segments", .gauge, "segments with open files or mappings, and files that await a sync",
+            budget?.usedCount ?? 0)
+        writer.write(
+            "dmq_open_segments_limit", .gauge, "the most of them that the node allows", budget?.limit ?? 0)
+        writer.write(
+            "dmq_segment_evictions_total", .counter, "segments that were closed to make room",
+            budget?.evictionCount ?? 0)
+        writer.write(
+            "dmq_segment_open_refusals_total", .counter,
+            "appends and reads that found no room to open a segment", budget?.refusalCount ?? 0)
     }
 
     private func writeColdReads(_ writer: inout some MetricWriter) {

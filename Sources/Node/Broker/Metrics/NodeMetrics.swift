@@ -82,6 +82,7 @@ struct LaneSample: Sendable {
     let counts: LaneMetrics.Counts
     let sendTimes: HistogramTable
     let syncTimes: [(path: String, times: HistogramTable)]
+    let fileBudget: FileBudget
     let journals: [(path: String, statistics: JournalStatistics)]
     let inSyncChanges: InSyncChanges
     let streamedCount: Int
@@ -96,6 +97,7 @@ struct LaneSample: Sendable {
         index = lane.index
         counts = lane.core.metrics.counts.separated()
         sendTimes = lane.core.lane.sendTimes.separated()
+        fileBudget = lane.core.logs.store.fileBudget
         syncTimes = lane.logLane.syncTimes
         journals = lane.logLane.journalStatistics
         inSyncChanges = lane.core.replicas.inSyncChanges

@@ -22,13 +22,16 @@ final class GroupCommit: AppendCompletionHandler {
     private(set) var journaled: JournaledLog?
 
     /// The active segment's file. The next write goes to `pendingPosition` in it.
-    private(set) var file: any File
+    /// Nil from `closeFile` until the next append.
+    private var openedFile: (any File)?
     private(set) var segment: LogSegment
     private(set) var pendingPosition: Int64
     private var pending: [BufferSlice] = []
     /// Whether all pending appends may go to the tail instead of the file.
     var mayDeferWrite = false
     var tail = MemoryTail()
+    /// Whether the next write is synced in its segment, even if the journal could take it.
+    var skipsJournalOnce = false
     private(set) var pendingByteCount = 0
     /// The bytes written since the last sync began that the journal does not have.
     private var uncoveredByteCount = 0
@@ -75,8 +78,8 @@ final class GroupCommit: AppendCompletionHandler {
     init(
         segment: LogSegment, endOffset: Offset, syncedEndOffset: Offset, queue: any AppendQueue,
         disk: LaneDisk
-    ) throws(IOError) {
-        file = try segment.file()
+    ) {
+        openedFile = segment.isSuspended ? nil : segment.openedFile
         self.segment = segment
         pendingPosition = segment.byteCount
         queuedEndOffset = endOffset
@@ -89,7 +92,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Continues on another lane where `previous`, which was at rest and is abandoned, has stopped. A new
     /// object, because after a failure the old lane's queue may still deliver completions to the old one.
     init(after previous: GroupCommit, queue: any AppendQueue, disk: LaneDisk) {
-        file = previous.file
+        openedFile = previous.openedFile
         segment = previous.segment
         pendingPosition = previous.pendingPosition
         queuedEndOffset = previous.queuedEndOffset
@@ -99,6 +102,22 @@ final class GroupCommit: AppendCompletionHandler {
         failure = previous.failure
         self.queue = queue
         self.disk = disk
+    }
+
+    var file: any File {
+        guard let openedFile else { invariantFailed("\(segment.filePath) is changed while it is closed") }
+        return openedFile
+    }
+
+    var hasFile: Bool { openedFile != nil }
+    /// Whether all records are durable without the journal.
+    var isSegmentSynced: Bool { progress.segmentEndOffset >= queuedEndOffset && tail.isEmpty }
+
+    /// Gives up the file until `switchSegment`.
+    func closeFile() {
+        invariant(isIdle && isSegmentSynced, "\(segment.filePath) is closed before its sync")
+        dropTail()
+        openedFile = nil
     }
 
     var syncedEndOffset: Offset { progress.syncedEndOffset }
@@ -201,7 +220,9 @@ final class GroupCommit: AppendCompletionHandler {
             endOffset: queuedEndOffset)
         // The journal helps only if all earlier records are durable or about to be. Otherwise the segment
         // needs a sync anyway.
-        let journaled = wantsSync && progress.coveredEndOffset == writtenEndOffset ? journaled : nil
+        let journaled =
+            wantsSync && progress.coveredEndOffset == writtenEndOffset && !skipsJournalOnce ? journaled : nil
+        skipsJournalOnce = false
         if let journaled, mayDeferWrite, reserveTail(for: extent, journaled) {
             if stagePending(extent, journaled) { deferPending(extent, journaled) } else { try writeToFile() }
         } else {
@@ -411,7 +432,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Makes further appends go to a new segment. No append may be pending.
     func switchSegment(to segment: LogSegment) throws(IOError) {
         invariant(pending.isEmpty && tail.isEmpty, "switching files with \(pendingByteCount) bytes pending")
-        file = try segment.file()
+        openedFile = try segment.file()
         self.segment = segment
         pendingPosition = segment.byteCount
     }

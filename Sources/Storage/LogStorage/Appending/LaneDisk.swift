@@ -5,6 +5,7 @@ internal import Synchronization
 /// for metrics, and to notice a disk that hangs.
 final class LaneDisk {
     let directory: LogDirectory
+    let files: FileCache
     private let timeSource: any TimeSource
     /// A histogram of how long syncs took, including those of rolls.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
@@ -16,7 +17,12 @@ final class LaneDisk {
         }
     }
     /// The files and directories that stay open until the syncs of rolls and new logs have completed.
-    var heldFileCount = 0 { didSet { syncs.note(heldFileCount - oldValue) } }
+    var heldFileCount = 0 {
+        didSet {
+            syncs.note(heldFileCount - oldValue)
+            directory.fileBudget.add(heldFileCount - oldValue)
+        }
+    }
     /// The writes of tails in flight.
     var tailWriteCount = 0 { didSet { syncs.note(tailWriteCount - oldValue) } }
     /// Whether the lane has appended in this turn and not flushed yet. It may be blocked in a write.
@@ -29,11 +35,18 @@ final class LaneDisk {
     private let appends: DiskActivity.Meter
 
     /// Beyond this many, the lane does such syncs itself: a burst must not use up the file descriptors.
-    static let heldFileLimit = 4096
+    private static let heldFileLimit = 4096
+
+    /// Whether further files may stay open for syncs in the background.
+    var mayHoldFiles: Bool {
+        let budget = directory.fileBudget
+        return heldFileCount < Self.heldFileLimit && budget.excess(over: .appends) < budget.limit / 16
+    }
 
     init(directory: LogDirectory, timeSource: any TimeSource) {
         self.directory = directory
         self.timeSource = timeSource
+        files = FileCache(directory.fileBudget)
         syncs = directory.activity.makeMeter()
         appends = directory.activity.makeMeter()
     }

@@ -62,8 +62,9 @@ public final class LogLane {
     /// Adds a log to the logs that the next `flush` handles. A log calls this only once between two flushes.
     func noteDirty(_ log: PartitionLog) { dirtyLogs.append(log) }
 
-    /// Removes a closed or abandoned log from the logs to flush.
+    /// Removes a closed or abandoned log from the logs to flush, and from its `FileCache`.
     func forget(_ log: PartitionLog) {
+        log.commit.disk.files.remove(log)
         // Do not change the list while `flush` iterates over it. Flushing a closed log does nothing.
         if !isFlushing { dirtyLogs.removeAll { $0 === log } }
     }
@@ -90,6 +91,11 @@ public final class LogLane {
         owesSyncs = heldCount > 0
         flushJournals()
         isFlushing = false
+        index = 0
+        while index < disks.count {
+            disks[index].files.endTurn()
+            index += 1
+        }
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
         index = 0
         while index < disks.count {

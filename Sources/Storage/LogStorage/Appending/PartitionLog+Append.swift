@@ -224,10 +224,13 @@ extension PartitionLog {
             || active.mustRoll(
                 before: byteCount, lastOffset: lastOffset, timestamp: timestamp, now: now, configuration)
         {
+            try admitAppend()
             try roll(now: now)
             guard logEndOffset == endOffset else { throw .noSpace(path: directory.path) }
             active = segments.active
         }
+        active.wasUsed = true
+        if !commit.hasFile { try reopenActiveSegment() }
         guard active.mustAllocate(for: byteCount, configuration) else { return }
         try directory.checkReserve(usesReserve: configuration.usesReserve)
         let allocatedBefore = active.allocatedByteCount
@@ -317,7 +320,7 @@ extension PartitionLog {
             syncs.add(directory: try place.openDirectory())
             let outcome = Result { try replaceActiveSegment(now: now, syncs) }
             // The syncs follow also after an error, because the old segment may be sealed by then.
-            if commit.disk.heldFileCount >= LaneDisk.heldFileLimit {
+            if !commit.disk.mayHoldFiles {
                 try syncs.perform()
                 syncs = FileSyncs()
             }

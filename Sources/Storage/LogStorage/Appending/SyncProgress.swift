@@ -17,6 +17,8 @@ struct SyncProgress {
         case roll
         /// The files and names of a new log.
         case creation
+        /// The indexes of an active segment that is synced, and is to be closed.
+        case indexes
 
         var isOfActiveSegment: Bool { self == .appends || self == .journal }
     }
@@ -42,7 +44,7 @@ struct SyncProgress {
     /// The latest offsets that the journal has got without a gap, and how far they are durable there.
     private var stagedOffsets: Range<Offset>
     private var journaledEndOffset: Offset
-    /// The tickets of rolls and of the creation.
+    /// The tickets that are not of the active segment.
     private var fileTicketCount = 0
 
     init(syncedEndOffset: Offset) {
@@ -62,7 +64,7 @@ struct SyncProgress {
 
     var awaitsJournal: Bool { syncedEndOffset < stagedOffsets.upperBound }
 
-    /// Whether a roll or the creation is not durable yet.
+    /// Whether the files of a roll, the creation or the indexes are being synced.
     var hasUnsyncedFiles: Bool { fileTicketCount > 0 }
 
     // MARK: Syncs

@@ -69,11 +69,7 @@ struct CheckpointPart {
     private(set) var recoveryPoint: Offset?
     /// The log's truncation counter when the checkpoint began. A different value later reveals a truncation.
     private let cutCount: Int
-    /// The log's active segment when the round began.
-    private let segment: LogSegment
-    private var offsets: MappedIndex.Unsynced?
-    private var times: MappedIndex.Unsynced?
-    private var transactions: TransactionIndex.Unsynced?
+    private var indexes: UnsyncedIndexes?
     /// The producer snapshot is first written under a temporary name, so that recovery never loads it if the
     /// log is truncated during the checkpoint.
     private(set) var snapshot: SnapshotDraft?
@@ -91,31 +87,25 @@ struct CheckpointPart {
         if log.commit.isBeingCreated { return nil }
         // Finish an interrupted truncation first, if the disk has space again.
         if log.truncations.isUnfinished, (try? log.checkChangeable()) == nil { return nil }
-        (self.log, directory, cutCount, segment) = (log, log.directory, log.cutCount, log.segments.active)
+        (self.log, directory, cutCount) = (log, log.directory, log.cutCount)
         if log.isUntouched { return }
-        segment.extendDigests()
+        log.segments.active.extendDigests()
         let point = log.nextRecoveryPoint
         if point == log.logEndOffset, log.producers.count > 0, log.snapshots.newestOffset != point {
             snapshot = SnapshotDraft(
                 of: log.producers, at: point, in: log.place, suffix: LogLayout.temporarySuffix)
         }
         recoveryPoint = point
-        offsets = segment.openedOffsetIndex?.unsynced
-        times = segment.openedTimeIndex?.unsynced
-        transactions = segment.openedTransactionIndex?.unsynced
+        indexes = UnsyncedIndexes(of: log.segments.active)
         journalSequence = log.journalSequence
     }
 
-    fileprivate var needsSync: Bool {
-        offsets != nil || times != nil || transactions != nil || snapshot != nil
-    }
+    fileprivate var needsSync: Bool { indexes?.isEmpty == false || snapshot != nil }
 
     fileprivate mutating func sync() {
         directory.removedFiles.checkFolder(of: log.partition)
         do throws(IOError) {
-            try offsets?.sync()
-            try times?.sync()
-            try transactions?.sync()
+            try indexes?.sync()
             try snapshot?.write(sync: true)
         } catch {
             failure = error
@@ -133,9 +123,7 @@ struct CheckpointPart {
     /// write to the checkpoint files.
     fileprivate func apply() throws(LogError) -> RecoveryPoint {
         if let failure { throw directory.writeFailed(failure) }
-        if let offsets { segment.openedOffsetIndex?.noteSynced(offsets) }
-        if let times { segment.openedTimeIndex?.noteSynced(times) }
-        if let transactions { segment.openedTransactionIndex?.noteSynced(transactions) }
+        indexes?.noteSynced()
         if let snapshot {
             try directory.writing { try log.snapshots.install(snapshot, in: log.place, log.segments) }
         }

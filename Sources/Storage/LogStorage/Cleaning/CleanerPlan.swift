@@ -123,6 +123,7 @@ public struct CleanedGroup: Sendable {
         let transactions = TransactionIndex.openSealed(
             at: path(.transactionIndex), baseOffset: base, fileSystem)
         _ = try transactions.entryCount()
+        segment.isBeingRenamed = true
         segment.openedTransactionIndex = transactions
         (segment.openedOffsetIndex, segment.openedTimeIndex) = (offsets, times)
     }

@@ -14,6 +14,7 @@ struct DirectoryOpener {
     let fileSystem: any FileSystem
     let timeSource: any TimeSource
     let logger: Logger
+    let fileBudget: FileBudget
     let run: ([@Sendable () -> Void]) -> Void
 
     func open(clusterID: inout String?, newID: () -> UniqueID) throws(Failure) -> OpenedDirectory {
@@ -23,7 +24,7 @@ struct DirectoryOpener {
             path: path, fileSystem: fileSystem, logger: logger,
             reserveByteCount: configuration.reserveByteCount,
             recycleByteCount: configuration.recycleByteCount,
-            timeSource: timeSource)
+            timeSource: timeSource, fileBudget: fileBudget)
         var lastRun = CheckpointFiles.LastRun(inventory: try readInventory(restoringPropertiesOf: directory))
         let properties = try ownerProperties(clusterID: &clusterID, newID: newID)
         do {

@@ -26,6 +26,8 @@ public final class LogDirectory: @unchecked Sendable {
     /// The damaged files that were found here, and their repairs.
     public let ledger: DamageLedger
     public let removedFiles: RemovedFiles
+    /// Shared by all log directories of a node.
+    let fileBudget: FileBudget
 
     /// How much free space the volume has.
     private enum Room {
@@ -71,6 +73,7 @@ public final class LogDirectory: @unchecked Sendable {
     public init(
         path: String, fileSystem: any FileSystem, logger: Logger = .silent, reserveByteCount: Int64 = 0,
         recycleByteCount: Int64 = 0, timeSource: (any TimeSource)? = nil,
+        fileBudget: FileBudget = FileBudget(),
         onFailure: (@Sendable (LogDirectory, IOError) -> Void)? = nil
     ) {
         self.path = path
@@ -78,6 +81,7 @@ public final class LogDirectory: @unchecked Sendable {
         self.logger = logger
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
+        self.fileBudget = fileBudget
         removedFiles = RemovedFiles(directoryPath: path, fileSystem: fileSystem)
         ledger = DamageLedger(logger, timeSource)
         self.timeSource = timeSource

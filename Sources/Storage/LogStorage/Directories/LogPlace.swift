@@ -1,4 +1,5 @@
 internal import RecordFormat
+internal import Synchronization
 internal import SystemIO
 
 /// The directory of one log. Shared by its segments and indexes, so that all of them see a rename.
@@ -7,6 +8,10 @@ final class LogPlace {
     private(set) var path: String
     /// Tells the lane that a segment needs a check or a repair. Nil if nothing repairs this log.
     var onSuspicion: (() -> Void)?
+    /// Set while the log belongs to a lane.
+    var cacheEntry: FileCache.Entry?
+    /// The number of the log's `FileClaim` objects.
+    let claimCount = Atomic(0)
 
     init(directory: LogDirectory, path: String) {
         self.directory = directory

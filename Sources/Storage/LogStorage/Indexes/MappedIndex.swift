@@ -117,7 +117,7 @@ struct MappedIndex {
 
     mutating func letGoOfFile() { heldFile = nil }
 
-    private func fileToChange() throws(IOError) -> any File {
+    func fileToChange() throws(IOError) -> any File {
         if let heldFile { return heldFile }
         // A lost index is no reason to take the disk offline: its digest shows that it must be rebuilt.
         return try fileSystem.open(path, .createOrOpen)
@@ -129,6 +129,18 @@ struct MappedIndex {
         entryCount = Int(fileByteCount) / entryByteCount
         mappedEntryCount = entryCount
         region = entryCount == 0 ? nil : try file.map(byteCount: byteCount, access)
+    }
+
+    /// Gives up the mapping of an index that takes appends. Its entries must be durable.
+    mutating func unmap() { (region, syncedChangeCount) = (nil, changeCount) }
+
+    /// Undoes `unmap`. Entries that the file has lost meanwhile read as zeros, which its digest reveals.
+    mutating func mapAgain() throws(IOError) {
+        guard region == nil, mappedEntryCount > 0 else { return }
+        let (file, wanted) = (try fileToChange(), mappedEntryCount * entryByteCount)
+        let found = try file.byteCount()
+        if found < wanted { try file.allocateOrWrite(found..<Int64(wanted)) }
+        region = try file.map(byteCount: wanted, .readWrite)
     }
 
     /// The memory mapping of the index file. Traps if nothing is mapped. Callers read the bytes from this
@@ -241,7 +253,7 @@ struct MappedIndex {
     /// On return the entries are on stable storage, though the file may be longer than them.
     mutating func sync() throws(IOError) {
         if let failure { throw failure }
-        guard let unsynced else { return }
+        guard var unsynced else { return }
         do throws(IOError) {
             try unsynced.sync()
             noteSynced(unsynced)
@@ -253,11 +265,14 @@ struct MappedIndex {
 
     /// A handle to the unsynced entries of an index, with which another thread can sync them.
     struct Unsynced: Sendable {
-        fileprivate let region: MappedRegion
+        fileprivate var region: MappedRegion?
         fileprivate let changeCount: Int
 
-        /// Syncs the mapped pages, and with them the file size that `grow` has set.
-        func sync() throws(IOError) { try region.sync(0..<region.byteCount) }
+        /// Syncs the mapped pages, and with them the file size that `grow` has set. Releases the mapping.
+        mutating func sync() throws(IOError) {
+            if let region { try region.sync(0..<region.byteCount) }
+            region = nil
+        }
     }
 
     /// A handle for syncing the entries on another thread; nil if all entries are synced.

@@ -104,6 +104,10 @@ public final class TimeIndex {
 
     func letGoOfFile() { core.letGoOfFile() }
 
+    func fileToChange() throws(IOError) -> any File { try core.fileToChange() }
+    func unmap() { core.unmap() }
+    func mapAgain() throws(IOError) { try core.mapAgain() }
+
     /// The path of the index file.
     public var path: String { core.path }
     public var entryCount: Int { core.entryCount }

@@ -86,6 +86,8 @@ public final class TransactionIndex {
     public private(set) var isSealed: Bool
     private let fileSystem: any FileSystem
     private var state: State
+    /// Held while the file of a log's index is open or mapped.
+    private(set) var claim: FileClaim?
     /// Whether the file was created and its directory has not been synced since.
     private var directoryNeedsSync = false
     /// The number of changes to the index so far. Starts at 1, so that the first `sync` is not skipped: a
@@ -157,10 +159,20 @@ public final class TransactionIndex {
             } else {
                 state = .appending(try Self.readAll(try fileSystem.open(path, .readWrite)))
             }
+            if try entryCount() > 0 || !isSealed { noteOpened() }
         } catch {
             guard error.errno == .noSuchFile else { throw error }
             state = .absent
         }
+    }
+
+    private func noteOpened() {
+        if case .log(let log, _, _) = place { claim = FileClaim(log, baseOffset) }
+    }
+
+    /// Closes the file of an index that takes appends, until its next use. Its entries must be durable.
+    func close() {
+        if case .appending = state { (state, claim) = (.unopened, nil) }
     }
 
     /// Reads all entries of an index file. A partial entry at the end is ignored.
@@ -266,6 +278,7 @@ public final class TransactionIndex {
         if case .absent = state {
             state = .appending(Appending(file: try fileSystem.open(path, .createNew), openedByteCount: 0))
             directoryNeedsSync = true
+            noteOpened()
         }
         guard case .appending(var open) = state else { invariantFailed("\(path) is not open for appending") }
         let position = Int64(count * Self.entryByteCount)
@@ -364,6 +377,11 @@ public final class TransactionIndex {
             try file.sync(.data)
             if let directory { try directory.fileSystem.syncDirectory(directory.path) }
         }
+
+        func add(to syncs: FileSyncs) throws(IOError) {
+            syncs.add(file)
+            if let directory { syncs.add(directory: try directory.fileSystem.openDirectory(directory.path)) }
+        }
     }
 
     /// A handle for syncing the entries on another thread; nil if all entries are synced.
@@ -393,7 +411,7 @@ public final class TransactionIndex {
             try sync()
         }
         isSealed = true
-        if case .appending = state { state = .unopened }
+        close()
     }
 
     /// Validates every entry of the file. Returns a description of the defect; nil if valid or missing.

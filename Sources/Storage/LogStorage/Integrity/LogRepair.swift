@@ -98,6 +98,12 @@ public final class LogRepair {
     /// Only sealed segments are swapped. An empty one cannot be sealed, and just gets new files.
     private func endActiveSegment() throws(LogError) {
         let old = log.segments.active
+        // The file may have been removed while it was closed.
+        if old.openedFile == nil {
+            old.openedFile = try log.directory.writing {
+                try log.place.fileSystem.open(old.filePath, .createOrOpen)
+            }
+        }
         guard old.byteCount == 0 else { return try log.roll() }
         try log.checkChangeable()
         try log.drainAndSync()

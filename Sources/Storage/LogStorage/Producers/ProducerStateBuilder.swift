@@ -53,6 +53,7 @@ struct ProducerStateBuilder {
                 try replay(
                     segments[index], from: from, to: min(endOffset, next), rebuildFrom: rebuildFrom,
                     into: &result.producers)
+                segments[index].releaseAfterScan()
                 if rebuildFrom != nil, index + 1 < segments.count, next <= endOffset,
                     result.doubtfulOffset == nil
                 {

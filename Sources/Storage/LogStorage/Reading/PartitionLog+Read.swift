@@ -181,10 +181,7 @@ extension PartitionLog {
     /// until `releaseUnusedFiles`. The one directly before stays open for readers that follow closely.
     private func noteFirstRead(ofSegment index: Int) {
         segments[index].wasRead = true
-        // A compacted segment cannot be opened again by its name until its swap has ended.
-        guard index >= 2, !hasFileWork, segments[index - 2].isSealed,
-            !segments[index - 2].health.needsOpenFile
-        else { return }
+        guard index >= 2, segments[index - 2].mayRelease else { return }
         segments[index - 2].releaseFiles()
         segments[index - 2].wasRead = false
     }

@@ -79,6 +79,7 @@ struct EpochRecovery {
         for segment in segments.all {
             var scanner = try segment.scanner(from: 0, to: segment.byteCount, buffer: context.buffer)
             while let header = try scanner.next() { note(header) }
+            segment.releaseAfterScan()
         }
     }
 }

@@ -143,6 +143,7 @@ struct LogRecovery {
             log.logEndOffset = max(log.logEndOffset, segment.baseOffset)
             laterBases = bases[(index + 1)...]
             guard try recover(segment, action, next: next, recoveryPoint) else { break }
+            if next != nil { segment.releaseAfterScan() }
             index += 1
         }
         try finishActiveSegment(recoveryPoint)

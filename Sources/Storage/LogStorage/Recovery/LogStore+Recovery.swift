@@ -57,7 +57,9 @@ extension LogStore {
         while start < found.count {
             let end = min(start + Self.logsPerRound, found.count)
             let unsynced = read(Array(found[start..<end]), run, progress, recover)
-            recovered += sync(unsynced, run, progress)
+            let synced = sync(unsynced, run, progress)
+            for log in synced { log.releaseFiles() }
+            recovered += synced
             start = end
         }
         recovered = withoutTwins(recovered, newID)

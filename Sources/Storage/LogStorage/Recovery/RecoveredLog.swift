@@ -49,6 +49,12 @@ public struct RecoveredPartition: @unchecked Sendable {
         do { try contents.syncs.perform() } catch { throw directory.writeFailed(error) }
     }
 
+    /// Closes the log's files if they are scarce. Call it after `sync`.
+    func releaseFiles() {
+        for segment in contents.segments.all { segment.releaseAfterScan() }
+        if directory.fileBudget.exceeds(.recovery) { contents.segments.active.suspend() }
+    }
+
     /// Notes the topic ID that `partition.metadata` has, or writes `topicID` there if it has none.
     mutating func identify(_ metadata: PartitionMetadata?, orWrite topicID: TopicID?) throws {
         contents.topicID = metadata?.topicID ?? topicID

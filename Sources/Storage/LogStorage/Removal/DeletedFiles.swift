@@ -46,7 +46,8 @@ struct DeletedFiles {
             let base = entry.segment.baseOffset
             let path = place.filePath(.log, base, suffix: .deleted)
             // Reusing the file for a new segment overwrites it, so no reader may still hold it.
-            let isUnused = entry.segment.releaseFileIsUnused()
+            entry.segment.releaseFiles()
+            let isUnused = !entry.segment.mayBeHeld
             let kinds = LogFileKind.indexes.filter { $0 != .timeIndex || !isEvidence(entry) }
             return FileRemoval(
                 directory: place.directory,

@@ -78,6 +78,10 @@ extension PartitionLog {
         // Cancel a running compaction, because it reads the segments that are about to be deleted.
         cancelCleaning()
         let deleted = segments.removeFirst(count)
+        // A file that a reader holds stays open, so that it can still be recycled if the reader ends in time.
+        for segment in deleted where directory.fileBudget.exceeds(.recovery) || !segment.isFileShared() {
+            segment.releaseFiles()
+        }
         let (bases, newestSnapshot) = (deleted.map(\.baseOffset), snapshots.newestOffset)
         let renamedCount = Locked(0)
         let isRolling = commit.hasUnsyncedFiles

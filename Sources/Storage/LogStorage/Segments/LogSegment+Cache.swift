@@ -7,17 +7,22 @@ extension LogSegment {
     /// Begins a read of this segment, and opens its indexes if they are closed.
     @inline(__always)
     func beginRead(_ access: DiskAccess) throws(LogError) {
+        wasUsed = true
         if access.isBlocking { return }
         cache.beginRead()
-        if isSealed { try requireOpen(access) }
+        if isSealed || isSuspended { try requireOpen(access) }
     }
 
     private func requireOpen(_ access: DiskAccess) throws(LogError) {
         let hasIndexes = openedOffsetIndex != nil && openedTimeIndex != nil
-        if hasIndexes && openedFile != nil { return }
+        if hasIndexes && openedFile != nil && !isSuspended { return }
         guard cache.trusts(.files, access) else {
             throw .notInMemory(DiskRead(stepsToOpen, for: .files, of: [self]))
         }
+        if claim == nil, let log = place.cacheEntry?.log {
+            try log.commit.disk.files.admit(log, upTo: .reads)
+        }
+        do { try resume() } catch { throw LogError(reading: error) }
         if hasIndexes { return }
         try openSealedIndexes { () throws(LogError) in
             if cache.trusts(.allRecords, access) { return }

@@ -17,10 +17,15 @@ final class LogSegment {
     /// The random amount subtracted from `segment.ms` for this segment.
     var jitterMilliseconds: Int64
 
-    var openedFile: (any File)?
+    var openedFile: (any File)? { didSet { if openedFile != nil { noteOpened() } } }
     /// Set while the last written batches are not in the file yet.
     var tail: TailFile?
-    var openedOffsetIndex: OffsetIndex? { didSet { mayHaveFullIndex = true } }
+    var openedOffsetIndex: OffsetIndex? {
+        didSet {
+            mayHaveFullIndex = true
+            if openedOffsetIndex != nil { noteOpened() }
+        }
+    }
     var openedTimeIndex: TimeIndex? { didSet { mayHaveFullIndex = true } }
     /// False while the indexes are unchanged since they were seen to have room; it spares appends the look.
     private var mayHaveFullIndex = true
@@ -43,7 +48,15 @@ final class LogSegment {
     var wasRead = false
     /// Whether a reader (`LogSlice`) still held the file when this segment closed it, and so may still be
     /// reading.
-    private var mayBeHeld = false
+    var mayBeHeld = false
+    /// Whether the segment was read or appended to since the `FileCache` last passed it.
+    var wasUsed = false
+    /// Whether the indexes of the active segment are unmapped; see `suspend`.
+    var isSuspended = false
+    /// Set while a swap renames the open files, so that they cannot be opened again by their names.
+    var isBeingRenamed = false
+    /// Held while the file or the offset and time index are open.
+    var claim: FileClaim?
 
     /// - Parameters:
     ///   - byteCount: bytes of valid batches in the file.
@@ -111,6 +124,10 @@ final class LogSegment {
 
     var filePath: String { place.filePath(.log, baseOffset) }
 
+    private var offsetIndexPlace: FilePlace {
+        hasProvisionalIndex ? .provisional(place, baseOffset) : .log(place, .offsetIndex, baseOffset)
+    }
+
     func file() throws(IOError) -> any File {
         if let openedFile { return openedFile }
         let file = try place.fileSystem.open(filePath, isSealed ? .read : .readWrite)
@@ -131,6 +148,7 @@ final class LogSegment {
     }
 
     func offsetIndex() throws(LogError) -> OffsetIndex {
+        do { try resume() } catch { throw LogError(reading: error) }
         if let openedOffsetIndex { return openedOffsetIndex }
         try openSealedIndexes()
         guard let openedOffsetIndex else { invariantFailed("no offset index for \(filePath)") }
@@ -138,6 +156,7 @@ final class LogSegment {
     }
 
     func timeIndex() throws(LogError) -> TimeIndex {
+        do { try resume() } catch { throw LogError(reading: error) }
         if let openedTimeIndex { return openedTimeIndex }
         try openSealedIndexes()
         guard let openedTimeIndex else { invariantFailed("no time index for \(filePath)") }
@@ -162,7 +181,7 @@ final class LogSegment {
         var defect: String?
         do throws(IOError) {
             let offsets = try OffsetIndex.openSealed(
-                at: place.filePath(.offsetIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)
+                at: offsetIndexPlace.path, baseOffset: baseOffset, place.fileSystem)
             let times = try TimeIndex.openSealed(
                 at: place.filePath(.timeIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)
             defect = offsets.damage(logByteCount: byteCount) ?? times.damage()
@@ -213,6 +232,7 @@ final class LogSegment {
             }
         } catch {
             // Drop the partly built indexes, because they would be mistaken for complete ones.
+            hasProvisionalIndex = false
             openedOffsetIndex = nil
             openedTimeIndex = nil
             knownLargestTimestamp = knownBefore
@@ -236,8 +256,7 @@ final class LogSegment {
         hasProvisionalIndex = isProvisional
         health.revision += 1
         openedOffsetIndex = try OffsetIndex.create(
-            at: isProvisional ? .provisional(place, baseOffset) : .log(place, .offsetIndex, baseOffset),
-            baseOffset: baseOffset,
+            at: offsetIndexPlace, baseOffset: baseOffset,
             maximumByteCount: configuration.segmentIndexByteCount, place.fileSystem)
         openedTimeIndex = try TimeIndex.create(
             at: .log(place, .timeIndex, baseOffset), baseOffset: baseOffset,
@@ -363,7 +382,7 @@ final class LogSegment {
         return knownLargestTimestamp
     }
 
-    // MARK: Sealing, truncating, closing
+    // MARK: Sealing and truncating
 
     /// Ends appends to the segment: releases preallocated space, and completes, trims and syncs the indexes.
     /// The caller must sync the log file.
@@ -378,6 +397,7 @@ final class LogSegment {
     /// Adds the last time index entry, trims the indexes and makes them durable. If this fails because no
     /// file descriptor is available, nothing has changed and appends can continue.
     func sealIndexes(deferring syncs: FileSyncs? = nil) throws(IOError) {
+        try resume()
         if syncs == nil { try transactionIndex.sync() }
         try openedOffsetIndex?.holdFile()
         do {
@@ -419,6 +439,7 @@ final class LogSegment {
     func truncate(to offset: Offset, position: Int64, configuration: LogConfiguration) throws {
         invariant(offset >= baseOffset && position <= byteCount, "\(filePath) is cut outside its batches")
         if isSealed { try openForAppend(configuration: configuration) }
+        try resume()
         try restartDigests()
         openedOffsetIndex?.truncate(removingFrom: offset)
         openedOffsetIndex?.truncate(removingFromPosition: position)
@@ -441,44 +462,6 @@ final class LogSegment {
         if header.maxTimestamp > (knownLargestTimestamp?.timestamp ?? .none) {
             knownLargestTimestamp = TimestampOffset(timestamp: header.maxTimestamp, offset: header.lastOffset)
         }
-    }
-
-    /// Closes the segment's files and mappings; they are reopened on demand.
-    func releaseFiles() {
-        if !releaseFile() { mayBeHeld = true }
-        health.verifiedIndexes = 0
-        openedOffsetIndex = nil
-        openedTimeIndex = nil
-        openedTransactionIndex = nil
-    }
-
-    /// Closes the files of a sealed segment that was not read since the last call, so that a log with
-    /// thousands of segments keeps only those in use open.
-    func releaseUnused() {
-        if !wasRead {
-            if isSealed, !health.needsOpenFile { releaseFiles() }
-            distrustOffsets()
-        }
-        wasRead = false
-    }
-
-    /// Closes the segment's files. Returns true if no `LogSlice` or other log still holds the log file.
-    func releaseFileIsUnused() -> Bool {
-        openedOffsetIndex = nil
-        openedTimeIndex = nil
-        openedTransactionIndex = nil
-        return releaseFile() && !mayBeHeld
-    }
-
-    /// Drops this segment's reference to its file.
-    /// - Returns: false if another reference to the file exists.
-    private func releaseFile() -> Bool {
-        guard openedFile != nil else { return true }
-        // Move the reference into one optional variable. `guard var` would add a second reference, and the
-        // uniqueness check would always fail.
-        var file: AnyObject? = openedFile
-        openedFile = nil
-        return isKnownUniquelyReferenced(&file)
     }
 
     /// The time from which retention counts.

@@ -80,7 +80,8 @@ struct SegmentList {
         for segment in unknown {
             do throws(LogError) {
                 try segment.beginRead(access)
-                _ = try segment.largestTimestamp()
+                // The timestamp stays known, so these indexes need not displace those that are in use.
+                if try segment.largestTimestamp() != nil, segment.openedFile == nil { segment.releaseFiles() }
             } catch {
                 if case .notInMemory = error { throw error }
             }

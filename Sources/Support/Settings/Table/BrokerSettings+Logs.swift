@@ -90,6 +90,10 @@ extension BrokerSettings {
         meaning: "the most memory of a node for small appends that a journal has made durable, and that"
             + " wait to be written to their segments together; 0: each is written at once;"
             + " if not set, at most 1/32 of `dmq.memory.bytes`")
+    public static let maximumOpenSegments = BrokerSetting<Int>(
+        "dmq.open.segments.max", default: 0, .atLeast(0),
+        meaning: "the most segments whose files a node keeps open or mapped; 0: three quarters of the"
+            + " limit of open files, but at most three eighths of `vm.max_map_count`")
     public static let segmentRecycleBytes = BrokerSetting<Int64>(
         "dmq.segment.recycle.bytes", default: 0, .atLeast(0), .bytes,
         meaning: "bytes of deleted segment files that each log directory keeps, zeroes and reuses"
@@ -104,7 +108,7 @@ extension BrokerSettings {
             directoryFailureMilliseconds.descriptor, cordonedDirectories.descriptor,
             diskReserveBytes.descriptor, diskTimeoutMilliseconds.descriptor, diskFaultFile.descriptor,
             syncDelayMilliseconds.descriptor, tailMemoryBytes.descriptor, segmentRecycleBytes.descriptor,
-            setAsideMilliseconds.descriptor, setAsidePercent.descriptor,
+            setAsideMilliseconds.descriptor, setAsidePercent.descriptor, maximumOpenSegments.descriptor,
         ])
 
     public static let cleanerEnabled = BrokerSetting<Bool>(

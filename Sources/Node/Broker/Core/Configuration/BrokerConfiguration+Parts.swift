@@ -68,6 +68,11 @@ extension BrokerConfiguration {
         result.reserveByteCount = settings[BrokerSettings.diskReserveBytes]
         result.recycleByteCount = settings[BrokerSettings.segmentRecycleBytes]
         result.recoveryThreadsPerDirectory = settings[BrokerSettings.recoveryThreads]
+        let openSegments = settings[BrokerSettings.maximumOpenSegments]
+        result.openSegmentLimit =
+            openSegments > 0
+            ? openSegments
+            : FileBudget.limit(descriptors: try? OpenFileLimit.current(), mappings: MappingLimit.current())
         return result
     }
 
