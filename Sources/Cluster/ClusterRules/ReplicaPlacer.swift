@@ -17,6 +17,7 @@ public struct ReplicaPlacer {
         var topicReplicas = 0
         var allLeaders: Int
         var allReplicas: Int
+        let replicaLimit: Int
         /// Two counts for each other broker, over the current topic's partitions that this broker leads.
         /// `topicFollowers` counts those in which the other broker is a follower. `topicSuccessors` counts
         /// those in which it is the second replica, and so takes over if this broker fails.
@@ -33,14 +34,19 @@ public struct ReplicaPlacer {
         let isActive: Bool
         let leaderCount: Int
         let replicaCount: Int
+        let replicaLimit: Int
 
         /// - Parameter isActive: false for a broker that is fenced or shutting down.
-        public init(id: Int32, rack: String?, isActive: Bool, leaderCount: Int, replicaCount: Int) {
+        public init(
+            id: Int32, rack: String?, isActive: Bool, leaderCount: Int, replicaCount: Int,
+            replicaLimit: Int = .max
+        ) {
             self.id = id
             self.rack = rack
             self.isActive = isActive
             self.leaderCount = leaderCount
             self.replicaCount = replicaCount
+            self.replicaLimit = replicaLimit
         }
     }
 
@@ -48,7 +54,8 @@ public struct ReplicaPlacer {
         places = brokers.map { broker in
             Place(
                 id: broker.id, rack: broker.rack, isInactive: !broker.isActive, rank: generator.next(),
-                allLeaders: broker.leaderCount, allReplicas: broker.replicaCount)
+                allLeaders: broker.leaderCount, allReplicas: broker.replicaCount,
+                replicaLimit: broker.replicaLimit)
         }
     }
 
@@ -170,8 +177,12 @@ public struct ReplicaPlacer {
         } else {
             counts = [place.topicLeaders, place.topicReplicas, place.allLeaders, place.allReplicas]
         }
-        return [place.isInactive ? 1 : 0, racks.contains(rackName(place)) ? 1 : 0]
-            + counts.map { UInt64($0) } + [place.rank]
+        // A full broker wins over a second replica in a rack, so that the controller refuses the partition.
+        let drawbacks: [UInt64] = [
+            place.isInactive ? 1 : 0, racks.contains(rackName(place)) ? 1 : 0,
+            place.allReplicas >= place.replicaLimit ? 1 : 0,
+        ]
+        return drawbacks + counts.map { UInt64($0) } + [place.rank]
     }
 
     private func leaderKey(_ replica: Int32) -> [UInt64] {

@@ -91,8 +91,8 @@ public struct CommandPolicy: Sendable {
     public var allowsDeletion = true
     /// The maximum records of one command, as in Kafka, so that a single request cannot stall the quorum.
     public var maximumRecordCount = 10_000
-    /// The maximum number of partitions that a broker can hold; nil for no limit.
-    public var partitionLimit: PartitionLimit?
+    /// The value of `dmq.broker.partitions.max` to use if it is set neither for a broker nor cluster-wide.
+    public var partitionLimit = Int.max
     /// The value of `unclean.leader.election.enable` to use if it is set neither for the topic nor
     /// cluster-wide.
     public var allowsUncleanLeaders = false

@@ -45,13 +45,16 @@ public struct AlterPartitionReassignments: ControllerCommand {
         let rules = ReplicationRules(image, context.policy)
         var records: [MetadataRecord] = []
         var outcomes: [PartitionOutcome] = []
+        var limit = PartitionLimit(image, fallback: context.policy.partitionLimit)
         var named: Set<TopicPartition> = []
         for target in targets {
             do throws(CommandRefusal) {
                 guard named.insert(target.partition).inserted else {
                     throw CommandRefusal(.invalidRequest, "\(target.partition) is named more than once")
                 }
-                if let record = try record(target, image, context.policy, rules[target.partition.topic]) {
+                if let record = try record(
+                    target, image, context.policy, rules[target.partition.topic], &limit)
+                {
                     records.append(.partitionChange(record))
                 }
                 outcomes.append(PartitionOutcome(partition: target.partition, refusal: nil))
@@ -81,13 +84,15 @@ public struct AlterPartitionReassignments: ControllerCommand {
     }
 
     private func record(
-        _ target: Target, _ image: MetadataImage, _ policy: CommandPolicy, _ rules: ReplicationRules.Topic
+        _ target: Target, _ image: MetadataImage, _ policy: CommandPolicy, _ rules: ReplicationRules.Topic,
+        _ limit: inout PartitionLimit
     ) throws(CommandRefusal) -> PartitionChangeRecord? {
         let (topicID, partition) = try image.find(target.partition)
         let replicas: [Int32]
         if let wanted = target.replicas {
             replicas = wanted
             try Self.check(wanted, for: partition, allowsFactorChange: allowsFactorChange, image, policy)
+            try limit.add(wanted.filter { !partition.replicas.contains($0) })
         } else {
             replicas = try replicasToReturnTo(target.partition, partition, rules)
         }

@@ -47,22 +47,26 @@ public struct CreatePartitions: MutatingCommand {
         try context.checkCount(topics.count)
         var counts: NameDictionary<Int> = [:]
         for topic in topics { counts[topic.name, default: 0] += 1 }
-        var placer = ReplicaPlacer(image.openBrokers, holding: image.topics, &context.generator)
+        var limit = PartitionLimit(image, fallback: context.policy.partitionLimit)
+        var placer = ReplicaPlacer(
+            image.openBrokers, holding: image.topics, within: limit, &context.generator)
         var records: [MetadataRecord] = []
         var outcomes: [TopicOutcome] = []
         var allowance = validateOnly ? nil : allowance
         for topic in topics {
             guard let count = counts.removeValue(forKey: topic.name) else { continue }
+            let before = (placer, limit)
             do throws(CommandRefusal) {
                 if count > 1 {
                     throw CommandRefusal(
                         .invalidRequest, "topic \(TopicName.quoted(topic.name)) is named \(count) times")
                 }
-                let new = try self.records(topic, image, &placer, context, before: records.count)
+                let new = try self.records(topic, image, &placer, &limit, context, before: records.count)
                 try allowance?.chargePartitions(new.count)
                 records += new
                 outcomes.append(TopicOutcome(name: topic.name, refusal: nil, addedCount: new.count))
             } catch {
+                (placer, limit) = before
                 outcomes.append(TopicOutcome(name: topic.name, refusal: error, addedCount: 0))
             }
         }
@@ -77,6 +81,7 @@ public struct CreatePartitions: MutatingCommand {
 
     private func records(
         _ growth: Growth, _ image: MetadataImage, _ placer: inout ReplicaPlacer,
+        _ limit: inout PartitionLimit,
         _ context: DecisionContext, before recordCount: Int
     ) throws(CommandRefusal) -> [MetadataRecord] {
         guard let topic = image.topics[growth.name] else {
@@ -101,10 +106,6 @@ public struct CreatePartitions: MutatingCommand {
         }
         let added = growth.partitionCount - present
         try context.checkCount(recordCount + Int(added))
-        // `recordCount` is the number of partitions that this request has already added to other topics. They
-        // count towards the limit too.
-        try context.policy.partitionLimit?.check(
-            Int(added), besides: image.topics.partitionCount + recordCount)
         let factor = topic.partitions.first?.replicas.count ?? 1
         let replicas: [[Int32]]
         if let assignments = growth.assignments {
@@ -121,6 +122,7 @@ public struct CreatePartitions: MutatingCommand {
             placer.beginTopic(topic.partitions.map(\.replicas))
             replicas = (0..<added).map { _ in placer.place(factor) }
         }
+        try limit.add(replicas.joined())
         return replicas.enumerated().map { index, list in
             .partition(
                 NewPartition.record(

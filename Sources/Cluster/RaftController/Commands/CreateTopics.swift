@@ -75,11 +75,14 @@ public struct CreateTopics: MutatingCommand {
         try context.checkCount(topics.count)
         var counts: NameDictionary<Int> = [:]
         for topic in topics { counts[topic.name, default: 0] += 1 }
-        var placer = ReplicaPlacer(image.openBrokers, holding: image.topics, &context.generator)
-        var state = Draft(image: image, allowance: validateOnly ? nil : allowance)
+        let limit = PartitionLimit(image, fallback: context.policy.partitionLimit)
+        var placer = ReplicaPlacer(
+            image.openBrokers, holding: image.topics, within: limit, &context.generator)
+        var state = Draft(image: image, limit: limit, allowance: validateOnly ? nil : allowance)
         var outcomes: [TopicOutcome] = []
         for topic in topics {
             guard let count = counts.removeValue(forKey: topic.name) else { continue }
+            let before = (placer, state.limit)
             do throws(CommandRefusal) {
                 if count > 1 {
                     throw CommandRefusal(
@@ -88,6 +91,7 @@ public struct CreateTopics: MutatingCommand {
                 let made = try create(topic, &state, &placer, &context)
                 outcomes.append(TopicOutcome(name: topic.name, result: .success(made)))
             } catch {
+                (placer, state.limit) = before
                 outcomes.append(TopicOutcome(name: topic.name, result: .failure(error)))
             }
         }
@@ -105,13 +109,13 @@ public struct CreateTopics: MutatingCommand {
         outcome.compactMap { if case .failure(let refusal) = $0.result { refusal } else { nil } }
     }
 
-    /// The records, names and partition count of the topics that this command has accepted so far.
+    /// The records, names and replicas of the topics that this command has accepted so far.
     private struct Draft {
         let image: MetadataImage
+        var limit: PartitionLimit
         var allowance: MutationAllowance?
         var records: [MetadataRecord] = []
         var plainNames: NameDictionary<String> = [:]
-        var partitionCount = 0
 
         /// Returns an existing or just created topic whose name equals `name` when '.' and '_' are treated as
         /// the same character. Two such topics would have the same name in metrics.
@@ -147,11 +151,9 @@ public struct CreateTopics: MutatingCommand {
                         draft.image)))
         }
         try context.checkCount(draft.records.count + records.count)
-        try context.policy.partitionLimit?.check(
-            assignments.count, besides: draft.image.topics.partitionCount + draft.partitionCount)
+        try draft.limit.add(assignments.joined())
         try draft.allowance?.chargePartitions(assignments.count)
         draft.records += records
-        draft.partitionCount += assignments.count
         draft.plainNames[TopicsImage.plain(topic.name)] = topic.name
         return CreatedTopic(
             id: id, partitionCount: Int32(assignments.count),

@@ -43,11 +43,12 @@ public struct MovePartitions: ControllerCommand {
         let rules = ReplicationRules(image, context.policy)
         var records: [MetadataRecord] = []
         var outcomes: [CommandRefusal?] = []
+        var limit = PartitionLimit(image, fallback: context.policy.partitionLimit)
         var named: Set<TopicPartition> = []
         for step in steps {
             do throws(CommandRefusal) {
                 guard named.insert(step.partition).inserted else { throw Self.refusal("it is named twice") }
-                records.append(.partitionChange(try record(step, image, context.policy, rules)))
+                records.append(.partitionChange(try record(step, image, context.policy, rules, &limit)))
                 outcomes.append(nil)
             } catch {
                 outcomes.append(error)
@@ -61,13 +62,15 @@ public struct MovePartitions: ControllerCommand {
     }
 
     private func record(
-        _ step: Step, _ image: MetadataImage, _ policy: CommandPolicy, _ rules: ReplicationRules
+        _ step: Step, _ image: MetadataImage, _ policy: CommandPolicy, _ rules: ReplicationRules,
+        _ limit: inout PartitionLimit
     ) throws(CommandRefusal) -> PartitionChangeRecord {
         let (topicID, partition) = try image.find(step.partition)
         try checkIsFree(partition, for: step)
         try AlterPartitionReassignments.check(
             step.replicas, for: partition, allowsFactorChange: false, image, policy)
         try checkBrokers(step, partition, image)
+        try limit.add(step.replicas.filter { !partition.replicas.contains($0) })
 
         let own = rules[step.partition.topic]
         var transition = PartitionTransition(partition, topicID, step.partition.partition, own, image)

@@ -1,38 +1,48 @@
+public import ClusterMetadata
 internal import KafkaProtocol
 
-/// The maximum number of partitions on a node. Each partition needs one open file and two memory mappings. If
-/// the process ran out of either, existing partitions would go offline. So requests that would exceed the
-/// limit are refused.
-public struct PartitionLimit: Hashable, Sendable {
-    /// The process's limit of open files.
-    public let openFileLimit: Int
-    /// The process's limit of memory mappings (vm.max_map_count); nil if unknown.
-    public let mappingLimit: Int?
+/// Counts the replicas that one command adds to each broker, against that broker's
+/// `dmq.broker.partitions.max`.
+public struct PartitionLimit {
+    private static let setting = "dmq.broker.partitions.max"
 
-    public init(openFileLimit: Int, mappingLimit: Int? = nil) {
-        self.openFileLimit = openFileLimit
-        self.mappingLimit = mappingLimit
+    private let image: MetadataImage
+    private let fallback: Int
+    private var added: [Int32: Int] = [:]
+
+    /// - Parameter fallback: the limit of a broker for which the metadata have none.
+    public init(_ image: MetadataImage, fallback: Int) {
+        self.image = image
+        self.fallback = fallback
     }
 
-    /// The maximum number of partitions. A quarter of each limit is reserved for connections, reads of older
-    /// segments, files being rewritten and the process's own memory.
-    public var count: Int { min(countByFiles, countByMappings) }
+    func limit(of broker: Int32) -> Int {
+        StoredSetting.integer(image.configurations[.broker(broker)][Self.setting])
+            ?? StoredSetting.integer(image.configurations[.allBrokers][Self.setting]) ?? fallback
+    }
 
-    private var countByFiles: Int { openFileLimit - openFileLimit / 4 }
-    private var countByMappings: Int { mappingLimit.map { ($0 - $0 / 4) / 2 } ?? .max }
+    private func count(of broker: Int32) -> Int {
+        (image.topics.replicaCounts[broker]?.replicas ?? 0) + added[broker, default: 0]
+    }
 
-    /// Throws if `present` plus `added` partitions exceed the limit.
-    func check(_ added: Int, besides present: Int) throws(CommandRefusal) {
-        guard present + added > count else { return }
-        let (reason, remedy) =
-            countByFiles <= countByMappings
-            ? ("\(openFileLimit) files open", "the limit of open files (ulimit -n, LimitNOFILE)")
-            : ("\(mappingLimit ?? 0) mappings", "vm.max_map_count (sysctl)")
-        throw CommandRefusal(
-            .policyViolation,
-            "\(added) partitions cannot be added to \(present): the broker may have \(reason), which is "
-                + "enough for \(count) partitions; raise \(remedy) and restart the broker, or ask for "
-                + "fewer partitions"
-        )
+    /// Whether the broker takes no more replicas.
+    public func isFull(_ broker: Int32) -> Bool { count(of: broker) >= limit(of: broker) }
+
+    /// A line for the cluster's health if the broker has nine tenths of its limit.
+    public func warning(for broker: Int32) -> String? {
+        let (count, limit) = (count(of: broker), limit(of: broker))
+        return count >= limit - limit / 10 ? "it has \(count) of \(limit) partitions (\(Self.setting))" : nil
+    }
+
+    /// Counts one more replica for each element. Throws, and counts none, if a broker has no room.
+    mutating func add(_ brokers: some Sequence<Int32>) throws(CommandRefusal) {
+        let wanted = Dictionary(brokers.map { ($0, 1) }, uniquingKeysWith: +)
+        for (broker, more) in wanted.sorted(by: <) where count(of: broker) + more > limit(of: broker) {
+            throw CommandRefusal(
+                .policyViolation,
+                "broker \(broker) has \(count(of: broker)) partitions and may have \(limit(of: broker)), so "
+                    + "it cannot take \(more) more; add brokers, or raise \(Self.setting)")
+        }
+        added.merge(wanted, uniquingKeysWith: +)
     }
 }

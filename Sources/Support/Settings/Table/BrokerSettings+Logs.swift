@@ -28,6 +28,9 @@ extension BrokerSettings {
         "producer.id.expiration.ms", default: 86_400_000, .atLeast(1), .milliseconds, .clusterWide,
         meaning: "a partition drops the state of an idempotent producer that has not written to it"
             + " for this many milliseconds")
+    public static let maximumBrokerPartitions = BrokerSetting<Int>(
+        "dmq.broker.partitions.max", default: 100_000, .atLeast(1), .none, .clusterWide,
+        meaning: "the most partition replicas that the controller places on one broker")
 
     static let topics = SettingFamily(
         title: "Topics and their clients", introduction: "",
@@ -35,6 +38,7 @@ extension BrokerSettings {
             partitionCount.descriptor, replicationFactor.descriptor, autoCreateTopics.descriptor,
             deleteTopics.descriptor, fetchMaximumBytes.descriptor, fetchSessionSlots.descriptor,
             maximumPartitionsPerRequest.descriptor, producerIDExpirationMilliseconds.descriptor,
+            maximumBrokerPartitions.descriptor,
         ])
 
     public static let retentionCheckMilliseconds = BrokerSetting<Int64>(

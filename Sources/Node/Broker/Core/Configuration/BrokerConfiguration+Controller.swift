@@ -61,16 +61,19 @@ extension BrokerConfiguration {
     /// Whether brokers copy partitions from each other.
     static let copiesPartitions = true
 
+    /// The limit of brokers for which the metadata have none.
+    static func partitionLimit(_ settings: SettingValues) -> Int {
+        let shared = settings.replacing(.thisBroker, with: [:]).values
+        return shared.replacing(.allBrokers, with: [:]).values[BrokerSettings.maximumBrokerPartitions]
+    }
+
     /// The rules that the controller decides commands by.
     static func policy(_ settings: SettingValues) -> CommandPolicy {
         var policy = CommandPolicy(rules: rules(settings))
         policy.defaultPartitionCount = Int32(clamping: settings[BrokerSettings.partitionCount])
         let factor = settings[BrokerSettings.replicationFactor]
         policy.defaultReplicationFactor = factor > 0 ? Int16(clamping: factor) : nil
-        // Unknown if the kernel does not report it.
-        policy.partitionLimit = (try? OpenFileLimit.current()).map {
-            PartitionLimit(openFileLimit: $0, mappingLimit: MappingLimit.current())
-        }
+        policy.partitionLimit = partitionLimit(settings)
         policy.allowsDeletion = settings[BrokerSettings.deleteTopics]
         policy.allowsUncleanLeaders = settings[TopicSettings.uncleanLeaderElection]
         policy.acknowledgesOnlySynced = settings[TopicSettings.durability] == .synced

@@ -32,8 +32,10 @@ struct ClusterSurvey: Sendable {
         let topics = image.topics.sortedByName
         let positions = NameDictionary(
             uniqueKeysWithValues: topics.enumerated().map { ($0.element.name, $0.offset) })
+        let limit = PartitionLimit(image, fallback: BrokerConfiguration.partitionLimit(values))
         var cluster = ClusterState(
-            brokers: image.brokers.sorted.map(state(of:)), topics: topics.map { state(of: $0, settings) })
+            brokers: image.brokers.sorted.map { state(of: $0, limit) },
+            topics: topics.map { state(of: $0, settings) })
         for (partition, end) in resting where now < end {
             guard let topic = positions[partition.topic], partition.partition < topics[topic].partitions.count
             else { continue }
@@ -56,13 +58,13 @@ struct ClusterSurvey: Sendable {
         return Outlook(plan, entries: entries, figures, lostMilliseconds: settings.lostMilliseconds)
     }
 
-    private func state(of broker: BrokerImage) -> BrokerState {
+    private func state(of broker: BrokerImage, _ limit: PartitionLimit) -> BrokerState {
         var state = BrokerState(id: broker.id, rack: broker.rack)
         if !broker.isActive {
             state.presence = .absent(milliseconds: now.subtractingSaturated(absentSince[broker.id] ?? now))
         }
         state.directoriesAgeMilliseconds = now.subtractingSaturated(directoriesSince[broker.id] ?? now)
-        state.isCordoned = image.isCordoned(broker) || avoided.contains(broker.id)
+        state.isCordoned = image.isCordoned(broker) || avoided.contains(broker.id) || limit.isFull(broker.id)
         state.drain = steering.drains[broker.id].map { drain in
             drain.replacement.map(BrokerState.Drain.to) ?? BrokerState.Drain.toAnyBroker
         }
