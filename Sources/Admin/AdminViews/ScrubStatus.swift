@@ -104,6 +104,7 @@ extension ScrubResponse.Node {
         report.passAge = age(of: finishedTimeMilliseconds)
         report.uptime = age(of: startTimeMilliseconds) ?? .zero
         report.interval = .milliseconds(intervalMilliseconds)
+        report.nearLimits = NearLimitsField.text(in: unknownTaggedFields)
         report.unmetSafeguards = UnmetSafeguardsField.text(in: unknownTaggedFields)
         return report
     }

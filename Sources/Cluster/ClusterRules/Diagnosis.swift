@@ -36,6 +36,7 @@ public struct Diagnosis: Sendable {
         if let finding = Finding.ofOverdueScrubs(facts.integrity) { addCause(finding) }
         for finding in facts.blockers { addCause(finding) }
         problems += facts.integrity.compactMap(Finding.ofUnmetSafeguards)
+        problems += facts.integrity.compactMap(Finding.ofNearLimits)
         if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }
         problems = problems.filter { $0.severity == .broken } + problems.filter { $0.severity != .broken }
     }

@@ -22,6 +22,16 @@ extension Finding {
         return finding
     }
 
+    /// The node will soon refuse requests; nil if it is far from its limits.
+    static func ofNearLimits(_ report: NodeIntegrity) -> Finding? {
+        guard let lines = report.nearLimits else { return nil }
+        var finding = Finding(
+            .atRisk, .broker, "node \(report.node) is close to a limit",
+            remedy: "raise the limit, or add brokers", nodes: [report.node])
+        finding.details = lines.split(separator: "\n").map(String.init)
+        return finding
+    }
+
     /// The setting through which the brokers of older Kafka clusters find each other.
     public static let zooKeeperSetting = "zookeeper.connect"
 

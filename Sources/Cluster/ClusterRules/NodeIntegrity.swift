@@ -41,6 +41,8 @@ public struct NodeIntegrity: Sendable {
     public var interval = Duration.zero
     /// A line for each setting or file about access or the place of data that has no effect on the node.
     public var unmetSafeguards: String?
+    /// A line for each limit that the node has nearly reached, with its setting.
+    public var nearLimits: String?
 
     public init(node: Int32) { self.node = node }
 

@@ -483,6 +483,21 @@ public enum MirroredTopicsField {
     }
 }
 
+/// In `ScrubResponse.Node`: A line for each limit that the node has nearly reached.
+public enum NearLimitsField {
+    public static let tag: UInt32 = 10051
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `DescribeClusterResponse`: If the request asked for it: the voters, and the nodes that this one
 /// reaches, see `NodeContact`.
 public enum NodeContactField {

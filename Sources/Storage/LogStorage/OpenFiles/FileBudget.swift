@@ -38,6 +38,11 @@ public final class FileBudget: Sendable {
     /// The appends and reads for which no room could be made.
     public var refusalCount: Int { refusals.load(ordering: .relaxed) }
 
+    /// A line for the cluster's health while segments are opened faster than they can be closed.
+    public var warning: String? {
+        exceeds(.reads) ? "it has \(usedCount) of \(limit) segments open (dmq.open.segments.max)" : nil
+    }
+
     func excess(over level: Level) -> Int { usedCount - count(at: level) }
 
     func exceeds(_ level: Level) -> Bool { excess(over: level) > 0 }

@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import LogStorage
 internal import RaftController
 internal import RecordFormat
 internal import Security
@@ -110,7 +111,15 @@ enum ScrubHandler {
         SetAsideHandler.describe(in: &node, core)
         let unmet = core.configuration.unmetSafeguards.joined(separator: "\n")
         if !unmet.isEmpty { node.unknownTaggedFields.append(UnmetSafeguardsField.make(text: unmet)) }
+        let limits = nearLimits(core).joined(separator: "\n")
+        if !limits.isEmpty { node.unknownTaggedFields.append(NearLimitsField.make(text: limits)) }
         return node
+    }
+
+    private static func nearLimits(_ core: LaneCore) -> [String] {
+        let partitions = PartitionLimit(
+            core.metadata, fallback: BrokerConfiguration.partitionLimit(core.settings))
+        return [partitions.warning(for: core.nodeID), core.logs.store.fileBudget.warning].compactMap(\.self)
     }
 
     private static func refuse(_ refusal: CommandRefusal, _ context: RequestContext) {
