@@ -287,7 +287,7 @@ let layers: [[Target]] = [
                 "Security", "KafkaProtocol",
                 "ClusterMetadata",
                 "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
-                "ObjectStore", "RemoteLog", "WebClient",
+                "ObjectStore", "RemoteLog", "Coordinators",
             ]),
         executable(
             "dmq-dump-log",

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -166,9 +167,32 @@ static int64_t read_number(const dmq_child *child, const char *name, const char 
     return number;
 }
 
+uint64_t dmq_ended_children_time(void) {
+    struct rusage usage;
+    if (getrusage(RUSAGE_CHILDREN, &usage) != 0) return 0;
+    return (uint64_t)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1000000000u +
+           (uint64_t)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1000u;
+}
+
 int64_t dmq_child_memory(const dmq_child *child) {
     int64_t kibibytes = read_number(child, "status", "VmRSS:");
     return kibibytes < 0 ? -1 : kibibytes * 1024;
+}
+
+int64_t dmq_child_anonymous_memory(const dmq_child *child) {
+    int64_t kibibytes = read_number(child, "status", "RssAnon:");
+    return kibibytes < 0 ? -1 : kibibytes * 1024;
+}
+
+int dmq_child_mappings(const dmq_child *child) {
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%d/maps", child->pid);
+    FILE *file = fopen(path, "r");
+    if (!file) return -1;
+    int count = 0;
+    for (int next; (next = getc_unlocked(file)) != EOF;) count += next == '\n';
+    fclose(file);
+    return count;
 }
 
 int64_t dmq_child_disk_reads(const dmq_child *child) { return read_number(child, "io", "read_bytes:"); }

@@ -187,7 +187,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "KafkaProtocol",
             "ClusterMetadata",
             "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
-            "ObjectStore", "RemoteLog", "WebClient",
+            "ObjectStore", "RemoteLog", "Coordinators",
         ],
         system: ["Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),

@@ -338,8 +338,17 @@ int dmq_child_end(dmq_child *child, int isForced);
 /// Processor time since it was started; its parts as the kernel samples them, in hundredths of a second.
 int dmq_child_time(const dmq_child *child, dmq_processor_time *time);
 
+/// Nanoseconds of processor time of all programs that were started and have been waited for.
+uint64_t dmq_ended_children_time(void);
+
 /// Resident bytes, -1 on failure.
 int64_t dmq_child_memory(const dmq_child *child);
+
+/// The part of them that no file backs, -1 on failure.
+int64_t dmq_child_anonymous_memory(const dmq_child *child);
+
+/// Its memory mappings, -1 on failure.
+int dmq_child_mappings(const dmq_child *child);
 
 /// Bytes that it has read from disks, not from the page cache; -1 if the kernel does not count them.
 int64_t dmq_child_disk_reads(const dmq_child *child);

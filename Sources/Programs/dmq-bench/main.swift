@@ -32,7 +32,7 @@ internal import CommandLineKit
 
 /// The commands that parse their own command line, and have a `--help` of their own.
 enum BenchTool: String {
-    case produce, consume, mixed, topics, client, acl, tls, metadata, planner, queue
+    case produce, consume, mixed, topics, client, acl, tls, metadata, planner, queue, scale
     case endToEnd = "end-to-end"
 }
 
@@ -48,6 +48,7 @@ func run(_ tool: BenchTool, _ arguments: [String]) async throws -> Int32 {
     case .acl: try runTool(AclCommand.description, arguments) { AclCommand($0).run() }
     case .tls: try await TLSCommand.run(arguments)
     case .metadata: try runTool(MetadataCommand.description, arguments) { try MetadataCommand($0).run() }
+    case .scale: try runTool(ScaleCommand.description, arguments) { try ScaleCommand($0).run() }
     case .planner: try runTool(PlannerCommand.description, arguments) { PlannerCommand($0).run() }
     }
 }

@@ -19,7 +19,7 @@ final class ConsumerCrowd: Crowd {
     private var members: [Member]
     private var nextOffset: Int64 = 0
 
-    private static let group = "group-0"
+    static let group = "group-0"
     /// A group that has not come to rest by then never will.
     private static let roundLimit = 200
 
@@ -28,6 +28,8 @@ final class ConsumerCrowd: Crowd {
         members = (0..<memberCount).map { Member(id: "member-\($0)") }
         try connections.awaitCoordinators(of: [Self.group])
     }
+
+    var memberIDs: [String] { members.map(\.id) }
 
     /// All come, and send heartbeats until each has its one partition and nothing changes any more.
     func join() throws {

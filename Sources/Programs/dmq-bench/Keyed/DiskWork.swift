@@ -1,7 +1,6 @@
 import Base
 import CBaseline
 import SystemIO
-import WebClient
 
 /// What a run has asked of the disk.
 struct DiskWork {
@@ -22,24 +21,16 @@ struct DiskWork {
             )
         }
         let after = journalMetrics(of: cluster)
-        func growth(_ name: Substring) -> Double { after[name, default: 0] - journalBefore[name, default: 0] }
-        if let size = after["dmq_journal_bytes"], size > 0 {
+        func growth(_ name: String) -> Double { (after?.sum(name) ?? 0) - (journalBefore?.sum(name) ?? 0) }
+        if let size = after?.sum("dmq_journal_bytes"), size > 0 {
             let written = growth("dmq_journal_written_bytes_total")
             sample.diskWork.journal = (growth("dmq_journal_writes_total"), written / size)
         }
         return sample
     }
 
-    private static func journalMetrics(of cluster: TestedCluster) -> [Substring: Double] {
-        var request = WebRequest(url: "http://127.0.0.1:\(cluster.port(of: 0))/metrics")
-        (request.headers, request.usesProxy) = ([], false)
-        guard !cluster.isKafka, let body = try? request.send().body else { return [:] }
-        var values: [Substring: Double] = [:]
-        for line in String(decoding: body, as: UTF8.self).split(separator: "\n")
-        where line.hasPrefix("dmq_journal_") {
-            values[line.prefix { $0 != "{" }] = line.split(separator: " ").last.flatMap { Double($0) }
-        }
-        return values
+    private static func journalMetrics(of cluster: TestedCluster) -> MetricsPage? {
+        cluster.isKafka ? nil : try? cluster.metrics(of: 0)
     }
 
     /// The median nanoseconds of the cheapest durable write: one block that was written before.

@@ -22,9 +22,9 @@ final class TestedCluster {
     private let directory: WorkDirectory
 
     /// For what a cluster does by itself: elections, replicas that catch up.
-    private static let timeoutNanoseconds: UInt64 = 60_000_000_000
+    var timeoutNanoseconds: UInt64 = 60_000_000_000
     /// Between two questions.
-    private static let pauseNanoseconds: UInt64 = 5_000_000
+    var pauseNanoseconds: UInt64 = 5_000_000
 
     /// Returns once every node knows all others.
     /// - Parameter name: of a new directory for the files of all nodes.
@@ -83,6 +83,12 @@ final class TestedCluster {
     /// - Parameter node: counted from 0; its ID is one more.
     func port(of node: Int) -> Int32 { nodes[node].port }
 
+    /// Nil while the node does not run.
+    func child(of node: Int) -> OpaquePointer? { nodes[node].child }
+
+    /// The first node that runs.
+    var runningNode: Int { nodes.firstIndex { $0.child != nil } ?? 0 }
+
     func dataPath(of node: Int) -> String { Self.dataPath(of: node, in: path) }
 
     private static func dataPath(of node: Int, in path: String) -> String { "\(path)/\(node + 1)" }
@@ -90,8 +96,10 @@ final class TestedCluster {
     // MARK: Nodes
 
     /// Starts nodes, and returns once every node of the cluster knows all others.
-    func start(_ some: [Int]) throws {
-        for node in some { nodes[node].child = try TestedServer.start(nodes[node].command) }
+    /// - Parameter settings: more of them, for dmq only.
+    func start(_ some: [Int], settings: [String] = []) throws {
+        let more = settings.flatMap { ["--set", $0] }
+        for node in some { nodes[node].child = try TestedServer.start(nodes[node].command + more) }
         for node in some where !isKafka {
             guard let child = nodes[node].child, dmq_child_port(child) == nodes[node].port else {
                 throw BenchmarkError.broker("\(nodes[node].command[0]) did not start")
@@ -109,15 +117,22 @@ final class TestedCluster {
         nodes[node].connection = nil
     }
 
+    /// Has a node end in order.
+    func stop(_ node: Int) throws {
+        nodes[node].connection = nil
+        guard let child = nodes[node].child.take() else { return }
+        let status = dmq_child_end(child, 0)
+        guard status == 0 else { throw BenchmarkError.broker("a node ended with status \(status)") }
+    }
+
     /// The node whose controller is the active one.
     func activeController() throws -> Int {
         var active = -1
         try wait(for: "an active controller") {
-            let node = nodes.firstIndex { $0.child != nil } ?? 0
             let request = DescribeQuorumRequest(topics: [
                 .init(topicName: InternalTopic.clusterMetadata.name, partitions: [.init(partitionIndex: 0)])
             ])
-            let response = try ask(node, request, version: 1)
+            let response = try ask(runningNode, request, version: 1)
             active = Int(response.topics.first?.partitions.first?.leaderID ?? 0) - 1
             return nodes.indices.contains(active)
         }
@@ -202,8 +217,9 @@ final class TestedCluster {
 
     // MARK: Questions
 
-    private func metadata(
-        of node: Int, topics: [MetadataRequest.MetadataRequestTopic]
+    /// - Parameter topics: nil for all.
+    func metadata(
+        of node: Int, topics: [MetadataRequest.MetadataRequestTopic]?
     ) throws -> MetadataResponse {
         try ask(node, MetadataRequest(topics: topics, allowAutoTopicCreation: false), version: 12)
     }
@@ -221,10 +237,10 @@ final class TestedCluster {
 
     /// Asks again and again, also after errors, as a node that starts or loses its peers has some.
     func wait(for what: String, until isTrue: () throws -> Bool) throws {
-        let end = dmq_nanoseconds() + Self.timeoutNanoseconds
+        let end = dmq_nanoseconds() + timeoutNanoseconds
         while (try? isTrue()) != true {
             guard dmq_nanoseconds() < end else { throw BenchmarkError.broker("waited in vain for \(what)") }
-            dmq_nap(Self.pauseNanoseconds)
+            dmq_nap(pauseNanoseconds)
         }
     }
 }
