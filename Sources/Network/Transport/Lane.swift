@@ -91,6 +91,11 @@ public final class Lane: @unchecked Sendable {
     let refusals: BoundedLog
     /// The most recent log lines about refused connections, oldest first.
     public var recentRefusals: [BoundedLog.Line] { refusals.recentLines }
+    /// Nil until `run` is called.
+    public internal(set) var turnMeter: TurnMeter?
+    /// The requests that had arrived at the meter's last reading.
+    var meteredRequestCount = 0
+    let longTurns: BoundedLog
     /// Whether the lane is shutting down.
     var isDraining = false
     /// Is called once, when a draining lane has no connection left.
@@ -133,6 +138,7 @@ public final class Lane: @unchecked Sendable {
         socketAllowance = SocketAllowance(budgetByteCount: socketMemoryByteCount)
         arena = OutboundArena(pool: responseMemory)
         refusals = BoundedLog(log)
+        longTurns = BoundedLog(log)
         backend = try NetworkBackends.make(
             choice, pool: requestMemory.readAhead, log: logsBackend ? log : .silent)
         wake = try EventDescriptor()
@@ -213,9 +219,12 @@ public final class Lane: @unchecked Sendable {
     }
 
     /// Calls `body` once after `delay` milliseconds.
+    /// - Parameter origin: names the timer in the log if it takes long.
     @discardableResult
-    public func schedule(afterMilliseconds delay: Int64, _ body: @escaping () -> Void) -> TimerID {
-        schedule(at: moment(afterMilliseconds: delay), ClosureTimer(body))
+    public func schedule(
+        afterMilliseconds delay: Int64, origin: StaticString = #fileID, _ body: @escaping () -> Void
+    ) -> TimerID {
+        schedule(at: moment(afterMilliseconds: delay), ClosureTimer(origin: origin, body))
     }
 
     /// Cancels a timer. Does nothing if it has already fired or was cancelled.
@@ -269,6 +278,7 @@ public final class Lane: @unchecked Sendable {
 
     /// Runs turns until `stop`.
     public func run() {
+        startTurnMeter()
         while !isStopping.load(ordering: .relaxed) { turn(waitNanoseconds: nil) }
         door.acquire()
         defer { door.release() }
@@ -301,6 +311,7 @@ public final class Lane: @unchecked Sendable {
         defer { door.release() }
         claim()
         knownNow = nil
+        if turnMeter?.isDue(at: now) == true { readTurnMeter() }
         let wait = prepareWait(waitNanoseconds)
         mustLookAgain = false
         let broughtEvents = backend.poll(waitNanoseconds: wait, door)
@@ -353,9 +364,9 @@ public final class Lane: @unchecked Sendable {
             if left == 0 { return 0 }
             // Cap the wait, because the kernel adds it to the current time in a signed 64-bit integer.
             wait = min(wait ?? .max, left, UInt64(Int64.max / 2))
-            // Discard the cached time, which is stale after the wait.
-            knownNow = nil
         }
+        // Discard the cached time, which is stale after the wait.
+        knownNow = nil
         // Set `isAsleep` before checking the inbox: a thread that submits after the check then wakes the
         // lane.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
@@ -387,7 +398,7 @@ public final class Lane: @unchecked Sendable {
         var left = timers.count
         while left > 0, let due = timers.takeDue(now) {
             left -= 1
-            due.handler.timerFired(due.tag)
+            attribute(to: "timer of \(due.handler.owner)") { due.handler.timerFired(due.tag) }
         }
     }
 

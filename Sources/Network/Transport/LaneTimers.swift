@@ -13,6 +13,11 @@ public protocol TimerHandler: AnyObject {
     func timerFired(_ tag: UInt64)
 }
 
+extension TimerHandler {
+    /// The file that has set a closure's timer, or else the handler's type.
+    var owner: String { (self as? ClosureTimer)?.origin.description ?? "\(Self.self)" }
+}
+
 /// The timers of one lane: a binary heap ordered by deadline, whose entries are reused. Timers with the same
 /// deadline fire in the order of their creation.
 struct LaneTimers {
@@ -130,9 +135,13 @@ struct LaneTimers {
 
 /// Calls a closure once.
 final class ClosureTimer: TimerHandler {
+    fileprivate let origin: StaticString
     private let body: () -> Void
 
-    init(_ body: @escaping () -> Void) { self.body = body }
+    init(origin: StaticString = #fileID, _ body: @escaping () -> Void) {
+        self.origin = origin
+        self.body = body
+    }
 
     func timerFired(_ tag: UInt64) { body() }
 }

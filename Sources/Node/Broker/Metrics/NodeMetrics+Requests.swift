@@ -50,6 +50,15 @@ extension NodeMetrics {
                 "dmq_lane_cpu_seconds_total", .counter, "CPU time of a lane; one per second is all of it"))
         for lane in lanes { writer.sample([("lane", "\(lane.index)")], lane.cpuSeconds) }
         writer.write(
+            "dmq_lane_long_turns_total", .counter, "turns that took more than 50 ms of CPU time", lanes,
+            { [("lane", "\($0.index)")] }
+        ) { $0.longTurnCount }
+        writer.begin(
+            MetricFamily(
+                "dmq_lane_longest_turn_seconds", .gauge,
+                "CPU time of the longest turn in this minute and the one before"))
+        for lane in lanes { writer.sample([("lane", "\(lane.index)")], lane.longestTurnSeconds) }
+        writer.write(
             "dmq_connections_ended_total", .counter, "connections refused or given up, by reason",
             RefusalReason.allCases, { [("reason", "\($0)")] }
         ) { reason in status.lanes.reduce(0) { $0 + $1.counters.refused(reason) } }

@@ -92,6 +92,8 @@ struct LaneSample: Sendable {
     let groupCount: Int
     let memberCount: Int
     let cpuSeconds: Double
+    let longTurnCount: Int
+    let longestTurnSeconds: Double
 
     init(_ lane: BrokerLane) {
         index = lane.index
@@ -108,5 +110,7 @@ struct LaneSample: Sendable {
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }
         cpuSeconds = ProcessUsage.ofThread().cpuSeconds
+        longTurnCount = lane.core.lane.turnMeter?.longCount ?? 0
+        longestTurnSeconds = Double(lane.core.lane.turnMeter?.longestNanoseconds ?? 0) / 1e9
     }
 }

@@ -49,9 +49,13 @@ extension BrokerLane {
         }
         if let limit { core.lane.schedule(afterMilliseconds: limit) { gathering.finish() } }
         for other in siblings.all where other !== self {
-            gather(from: other, awaiting: [], gathering, [other.index]) { $1([work($0)]) }
+            gather(from: other, awaiting: [], gathering, [other.index]) { other, answer in
+                other.core.lane.attribute(to: "survey of \(Answer.self)") { answer([work(other)]) }
+            }
         }
-        gathering.recordAnswers([work(self)], for: [index])
+        core.lane.attribute(to: "survey of \(Answer.self)") {
+            gathering.recordAnswers([work(self)], for: [index])
+        }
     }
 
     /// As `gatherFromAll`, for work that lists or counts replicas and changes nothing. It is repeated if a

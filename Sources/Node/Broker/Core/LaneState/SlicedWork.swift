@@ -18,7 +18,7 @@ final class SlicedWork: @unchecked Sendable {
 
     private let lane: Lane
     /// Has at most one slice for each coordinator, duty and request in flight.
-    private var waiting = Backlog<Slice>()
+    private var waiting = Backlog<(slice: Slice, origin: StaticString)>()
     private var spent = (turn: 0, units: 0)
     private var isScheduled = false
     private var hasEnded = false
@@ -26,15 +26,32 @@ final class SlicedWork: @unchecked Sendable {
     init(_ lane: Lane) { self.lane = lane }
 
     /// Runs a slice at once if none waits and the turn has budget left, and otherwise later.
-    func run(_ slice: @escaping Slice) {
-        if waiting.isEmpty && hasBudget() { perform(slice) } else { add(slice) }
+    /// - Parameter origin: names the slice in the log if it takes long.
+    func run(origin: StaticString = #fileID, _ slice: @escaping Slice) {
+        if waiting.isEmpty && hasBudget() { perform(slice) } else { add(origin: origin, slice) }
     }
 
     /// Runs a slice after this call has returned, unless the lane ends first.
-    func add(_ slice: @escaping Slice) {
+    func add(origin: StaticString = #fileID, _ slice: @escaping Slice) {
         if hasEnded { return }
-        waiting.append(slice)
+        waiting.append((slice, origin))
         if !isScheduled { schedule() }
+    }
+
+    /// Calls `step` for each item in order, and then `done`. The first slice never waits, so a short job has
+    /// ended when this returns.
+    /// - Parameter cost: the units of one step.
+    func walk<Item>(
+        _ items: ArraySlice<Item>, cost: Int = 1, origin: StaticString = #fileID,
+        _ step: @escaping (Item) -> Void, then done: @escaping () -> Void
+    ) {
+        let count = max(Self.turnBudget / cost, 1)
+        for item in items.prefix(count) { step(item) }
+        if items.count <= count { return done() }
+        add(origin: origin) { [self] in
+            walk(items.dropFirst(count), cost: cost, origin: origin, step, then: done)
+            return Self.turnBudget
+        }
     }
 
     /// Drops the slices that wait, because they hold the lane.
@@ -62,7 +79,9 @@ final class SlicedWork: @unchecked Sendable {
     }
 
     private func runWaiting() {
-        while hasBudget(), let slice = waiting.removeFirst() { perform(slice) }
+        while hasBudget(), let next = waiting.removeFirst() {
+            lane.attribute(to: "work of \(next.origin)") { perform(next.slice) }
+        }
         if waiting.isEmpty { isScheduled = false } else { schedule() }
     }
 }
