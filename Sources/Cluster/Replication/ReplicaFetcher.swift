@@ -23,7 +23,7 @@ final class ReplicaFetcher {
     private var replicas = PartitionTable<FollowerReplica>()
     /// Replicas that may have changed since the last poll, some of which may have left.
     private var noted: [FollowerReplica] = []
-    private var delayed: [FollowerReplica] = []
+    private var delayed = PartitionTable<FollowerReplica>()
     private var forgotten: [ReplicaFetchRequest.ForgottenPartition] = []
     private var session = Session()
     private var poll = Attempt()
@@ -102,7 +102,7 @@ final class ReplicaFetcher {
         guard replicas[replica.partition] === replica else { return }
         replicas[replica.partition] = nil
         forget(replica)
-        if replica.fetchState.retryTime != nil { delayed.removeAll { $0 === replica } }
+        if replica.fetchState.retryTime != nil { delayed[replica.partition] = nil }
         replica.fetcher = nil
         context.hasEffects = true
     }
@@ -113,7 +113,7 @@ final class ReplicaFetcher {
         if replica.log.directory.failure != nil || replica.waitsForRepair { return }
         if replica.fetchState.retryTime != nil {
             replica.fetchState.retryTime = nil
-            delayed.removeAll { $0 === replica }
+            delayed[replica.partition] = nil
         }
         note(replica)
     }
@@ -144,7 +144,7 @@ final class ReplicaFetcher {
 
     func delay(_ replica: FollowerReplica, until time: Duration, isThrottled: Bool = false) {
         forget(replica)
-        if replica.fetchState.retryTime == nil { delayed.append(replica) }
+        if replica.fetchState.retryTime == nil { delayed[replica.partition] = replica }
         replica.fetchState.retryTime = time
         replica.fetchState.isThrottled = isThrottled
     }
@@ -174,7 +174,7 @@ final class ReplicaFetcher {
         }
         if let time = pollWaitEnd, poll.number == nil { next = min(next ?? time, time) }
         if let time = streams.nextTime { next = min(next ?? time, time) }
-        for replica in delayed where replica.canFetch {
+        for replica in delayed.values where replica.canFetch {
             if let time = replica.fetchState.retryTime { next = min(next ?? time, time) }
         }
         return next
@@ -188,7 +188,7 @@ final class ReplicaFetcher {
         // First, because the partitions of a stream that times out have to be fetched.
         streams.takeSteps(now, into: &effects)
         if !delayed.isEmpty {
-            for replica in delayed where isDue(replica, now) { revive(replica) }
+            for replica in delayed.values where isDue(replica, now) { revive(replica) }
         }
         if context.mayThrottle {
             obey(context.throttles.follower, now) { $0.assignment.isThrottledAsFollower }

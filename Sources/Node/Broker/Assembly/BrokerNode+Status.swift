@@ -21,14 +21,7 @@ extension BrokerNode {
     /// Counts the partitions of some topics. Not from a lane.
     /// - Returns: nil if the node is stopping.
     public func partitionCounts(ofTopics names: [String]) -> PartitionCounts? {
-        BlockingCall.wait { done in
-            let isSent = lanes.first.perform { first in
-                var status = ReplicationStatus()
-                for name in names { status.countPartitions(ofTopic: name, first.core) }
-                done(status.cluster)
-            }
-            if !isSent { done(nil) }
-        }
+        lanes.countPartitions(ofTopics: names)?.cluster
     }
 
     /// Starts to record the history, once. Nodes without an HTTP interface have no use for it.

@@ -273,29 +273,42 @@ final class NodeAssembly: @unchecked Sendable {
         _ recovered: [RecoveredPartition], _ image: MetadataImage, cleaner: LogCleaner?,
         done: @escaping @Sendable () -> Void = {}
     ) {
+        let logs = Dictionary(grouping: recovered) { lanes.startPlacement.lane(of: $0.opening.partition) }
+        lanes.start { lane, adopted in
+            lane.core.background.walk((logs[lane.index] ?? [])[...], cost: 2, lane.adopt, then: adopted)
+        } then: { [self] in
+            lanes.first.perform { [self] _ in begin(image, cleaner: cleaner, done: done) }
+        }
+    }
+
+    private func begin(_ image: MetadataImage, cleaner: LogCleaner?, done: @escaping @Sendable () -> Void) {
         guard let host = controller.host else { return }
         let current = host.currentMetadata
-        let logs = Dictionary(grouping: recovered) { lanes.startPlacement.lane(of: $0.opening.partition) }
-        for lane in lanes.all {
-            lane.perform { [self] lane in
-                for log in logs[lane.index] ?? [] { lane.adopt(log) }
-                lane.begin(image, thenTake: current)
+        for lane in lanes.all { lane.perform { $0.begin(image, thenTake: current) } }
+        // Follows on each lane behind what was submitted above.
+        host.publish(since: current.image)
+        lanes.start { [self] lane, ready in
+            lane.roles.queue.whenEmpty { [self] in
                 resumeMoves(on: lane)
                 lane.core.cleaner = cleaner
                 LaneMaintenance(lane, workers: lane.workers).start()
+                ready()
+            }
+        } then: { [self] in
+            lanes.first.perform { [self] _ in
+                announce()
+                done()
             }
         }
-        // Follows on each lane behind what was submitted above.
-        host.publish(since: current.image)
-        LaneBarrier.wait(for: platform.lanes, then: platform.lanes[0]) { [self] in
-            serving.store(true, ordering: .releasing)
-            // The broker stays fenced, and so out of sync, until the controller knows what its logs lack.
-            lanes.start { lane, reported in
-                lane.roles.reporter.afterShortfallsAreReported(reported)
-            } then: { [controller] in
-                controller.perform { $0?.membership.serve() }
-            }
-            done()
+    }
+
+    private func announce() {
+        serving.store(true, ordering: .releasing)
+        // The broker stays fenced, and so out of sync, until the controller knows what its logs lack.
+        lanes.start { lane, reported in
+            lane.roles.reporter.afterShortfallsAreReported(reported)
+        } then: { [controller] in
+            controller.perform { $0?.membership.serve() }
         }
     }
 

@@ -56,9 +56,8 @@ enum LogDirectoryHandlers {
                 lost: broker.core.replicas.lostRecords.recentCounts(now: broker.core.monotonicTime)
             )
         } done: { answers in
-            let byDirectory = Dictionary(grouping: answers.flatMap(\.replicas), by: \.directoryPath)
             let results = context.core.configuration.directoryPaths.map { path in
-                var result = describe(path, byDirectory[path] ?? [], context)
+                var result = describe(path, context)
                 result.lostRecordCount = answers.reduce(0) { $0 + ($1.lost[path] ?? 0) }
                 // The protocol wants tags in ascending order.
                 result.unknownTaggedFields.sort { $0.tag < $1.tag }
@@ -68,7 +67,24 @@ enum LogDirectoryHandlers {
             if context.version >= firstVersionWithTags, let report = RemoteStorageReport(of: context.broker) {
                 response.unknownTaggedFields = report.fields
             }
-            context.respond(response)
+            let count = answers.reduce(0) { $0 + $1.replicas.count }
+            context.respond(itemCount: count) { [head = response, version = context.version] in
+                let byDirectory = Dictionary(grouping: answers.flatMap(\.replicas), by: \.directoryPath)
+                var response = head
+                for (index, result) in head.results.enumerated() where result.errorCode == .none {
+                    response.results[index].topics = topics(
+                        byDirectory[result.logDir] ?? [], version: version)
+                }
+                return response
+            }
+        }
+    }
+
+    private static func topics(_ replicas: [FoundReplica], version: Int16) -> [TopicAnswer] {
+        let byTopic = NameDictionary(grouping: replicas, by: \.partition.topic)
+        return byTopic.sorted { $0.key < $1.key }.map { topic, replicas in
+            let sorted = replicas.sorted { $0.partition.partition < $1.partition.partition }
+            return TopicAnswer(name: topic, partitions: sorted.map { describe($0, version: version) })
         }
     }
 
@@ -96,9 +112,7 @@ enum LogDirectoryHandlers {
         }
     }
 
-    private static func describe(
-        _ path: String, _ replicas: [FoundReplica], _ context: RequestContext
-    ) -> DirectoryAnswer {
+    private static func describe(_ path: String, _ context: RequestContext) -> DirectoryAnswer {
         // One that could not be opened at the start is not in the store.
         guard
             let opened = context.core.logs.store.directories.first(where: { $0.directory.path == path }),
@@ -112,16 +126,8 @@ enum LogDirectoryHandlers {
         } catch {
             return refuse(path, "\(error)", context)
         }
-        let byTopic = NameDictionary(grouping: replicas, by: \.partition.topic)
         var answer = DirectoryAnswer(
-            logDir: path,
-            topics: byTopic.sorted { $0.key < $1.key }.map { topic, replicas in
-                TopicAnswer(
-                    name: topic,
-                    partitions: replicas.sorted { $0.partition.partition < $1.partition.partition }.map {
-                        describe($0, version: context.version)
-                    })
-            }, totalBytes: space.total, usableBytes: space.available,
+            logDir: path, totalBytes: space.total, usableBytes: space.available,
             isCordoned: context.core.logs.cordonedPaths.contains(path))
         answer.troubleCode = opened.directory.trouble?.rawValue
         let strays = opened.directory.strays.known.filter { $0.reason == nil }

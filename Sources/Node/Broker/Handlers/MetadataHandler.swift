@@ -64,19 +64,16 @@ enum MetadataHandler {
         guard let named = request.topics, context.version > 0 || !named.isEmpty else {
             return topics.all.contains(where: applies)
         }
-        return named.contains { asked in
-            (asked.topicID == .none ? asked.name.flatMap { topics[$0] } : topics[asked.topicID])
-                .map(applies) ?? false
-        }
+        return named.contains { topic($0, in: topics).map(applies) ?? false }
     }
 
     private static func answer(_ request: MetadataRequest, _ context: RequestContext) {
         // Before version 1 an empty list stood for all topics.
         guard let named = request.topics, context.version > 0 || !named.isEmpty else {
-            let all = context.core.metadata.topics.sortedByName
-            let allowed = context.allowed(.describe, .topic, all.lazy.map(\.name), isNoted: false)
-            let shown = all.filter { allowed.contains($0.name) }
-            return respond(request, context, shown.map { describe($0, request, context) })
+            let (topics, isAllowed) = (context.core.metadata.topics, context.permission(.describe, .topic))
+            return respond(request, context, partitionCount: topics.partitionCount) { describer in
+                topics.sortedByName.filter { isAllowed($0.name) }.map(describer.describe)
+            }
         }
         let asked = withoutTwins(named)
         let topics = context.core.metadata.topics
@@ -97,22 +94,30 @@ enum MetadataHandler {
         let refused = absent.filter { !mayCreate.contains($0) }
         let denials = NameDictionary(
             uniqueKeysWithValues: refused.map { ($0, ErrorCode.topicAuthorizationFailed) })
-        if missing.isEmpty {
-            return respond(request, context, asked.map { describe($0, request, context, allowed, denials) })
+        let known = context.core.metadata.topics
+        let count = asked.reduce(0) { $0 + (topic($1, in: known)?.partitions.count ?? 1) }
+        @Sendable func finish(_ failures: NameDictionary<ErrorCode>, pause: Int64 = 0) {
+            let errors = failures.merging(denials) { first, _ in first }
+            respond(request, context, partitionCount: count, pausingAtLeast: pause) { describer in
+                asked.map { describer.describe($0, allowed, errors) }
+            }
         }
+        if missing.isEmpty { return finish([:]) }
         let command = CreateTopics(topics: missing.map { InternalTopics.new($0, context.core) })
         if context.core.quorum.isControllerElsewhere {
             return context.broker.controller.send(command, on: context.core.lane) { result in
-                let errors = note(result, missing, context).merging(denials) { first, _ in first }
-                respond(request, context, asked.map { describe($0, request, context, allowed, errors) })
+                finish(note(result, missing, context))
             }
         }
         context.submit(command, .counted(isStrict: false, timeoutMilliseconds: nil)) { answer in
-            let errors = note(answer.result, missing, context).merging(denials) { first, _ in first }
-            respond(
-                request, context, asked.map { describe($0, request, context, allowed, errors) },
-                pausingAtLeast: answer.pauseMilliseconds)
+            finish(note(answer.result, missing, context), pause: answer.pauseMilliseconds)
         }
+    }
+
+    private static func topic(_ asked: MetadataRequest.MetadataRequestTopic, in topics: TopicsImage)
+        -> TopicImage?
+    {
+        asked.topicID == .none ? asked.name.flatMap { topics[$0] } : topics[asked.topicID]
     }
 
     /// Logs the outcome, and returns the error codes of topics that were not created.
@@ -181,82 +186,42 @@ enum MetadataHandler {
         }
     }
 
+    /// Responses with more partitions are built on a worker. Producers ask for fewer, and should not wait
+    /// behind large listings.
+    static let lanePartitionLimit = 5_000
+
     private static func respond(
-        _ request: MetadataRequest, _ context: RequestContext,
-        _ topics: [MetadataResponse.MetadataResponseTopic], pausingAtLeast milliseconds: Int64 = 0
+        _ request: MetadataRequest, _ context: RequestContext, partitionCount: Int,
+        pausingAtLeast milliseconds: Int64 = 0,
+        _ topics: @escaping @Sendable (TopicDescriber) -> [TopicDescriber.Topic]
     ) {
         var response = MetadataResponse(
             brokers: listedBrokers(context).map {
                 MetadataResponse.MetadataResponseBroker(
                     nodeID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack)
             },
-            clusterID: context.core.clusterID, controllerID: controllerID(context), topics: topics)
+            clusterID: context.core.clusterID, controllerID: controllerID(context))
         if request.includeClusterAuthorizedOperations && (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = context.authorizedClusterOperations
         }
-        if context.core.peerView.isCutOff {
-            let leaders = Set(topics.flatMap { $0.partitions.map(\.leaderID) })
+        let describer = TopicDescriber(request, context)
+        let isCutOff = context.core.peerView.isCutOff
+        if !isCutOff { (context.connection.context as? ConnectionState)?.lacksLeadersSince = nil }
+        if partitionCount > lanePartitionLimit, !isCutOff, milliseconds == 0 {
+            return context.respond(itemCount: partitionCount) { [head = response] in
+                var response = head
+                response.topics = topics(describer)
+                return response
+            }
+        }
+        response.topics = topics(describer)
+        if isCutOff {
+            let leaders = Set(response.topics.flatMap { $0.partitions.map(\.leaderID) })
             context.sendAwayIfStuck(
                 withholdsLeader: leaders.contains(PartitionImage.noLeader),
                 namesThisBroker: leaders.contains(context.core.nodeID))
-        } else {
-            (context.connection.context as? ConnectionState)?.lacksLeadersSince = nil
         }
         context.respond(response, pausingAtLeast: milliseconds)
-    }
-
-    private static func describe(
-        _ asked: MetadataRequest.MetadataRequestTopic, _ request: MetadataRequest,
-        _ context: RequestContext, _ allowed: AllowedNames, _ errors: NameDictionary<ErrorCode>
-    ) -> MetadataResponse.MetadataResponseTopic {
-        let topics = context.core.metadata.topics
-        let known = asked.topicID == .none ? asked.name : topics[asked.topicID]?.name
-        if let known, !allowed.contains(known) {
-            // Neither the name for an ID nor the ID of a name is told, nor whether the topic exists.
-            return MetadataResponse.MetadataResponseTopic(
-                errorCode: .topicAuthorizationFailed,
-                name: asked.topicID == .none ? known : context.version >= 12 ? nil : "",
-                topicID: asked.topicID)
-        }
-        if let name = asked.name, asked.topicID == .none {
-            if let topic = topics[name] { return describe(topic, request, context) }
-            let error: ErrorCode =
-                LogLayout.isValidTopic(name)
-                ? errors[name] ?? .unknownTopicOrPartition : .invalidTopicException
-            return MetadataResponse.MetadataResponseTopic(errorCode: error, name: name)
-        }
-        if let topic = topics[asked.topicID] { return describe(topic, request, context) }
-        return MetadataResponse.MetadataResponseTopic(
-            errorCode: .unknownTopicID, name: context.version >= 12 ? nil : "", topicID: asked.topicID)
-    }
-
-    private static func describe(
-        _ topic: TopicImage, _ request: MetadataRequest, _ context: RequestContext
-    ) -> MetadataResponse.MetadataResponseTopic {
-        let brokers = context.core.metadata.brokers
-        // Only on request, because some clients fail on tagged fields that they do not know.
-        let namesIncomplete = IncompleteQuestionField.isPresent(in: request.unknownTaggedFields)
-        let partitions = topic.partitions.enumerated().map { number, partition in
-            let leader = context.core.advertisedLeader(of: partition)
-            var described = MetadataResponse.MetadataResponsePartition(
-                errorCode: leader < 0 ? .leaderNotAvailable : .none,
-                partitionIndex: Int32(number), leaderID: leader,
-                leaderEpoch: partition.leaderEpoch, replicaNodes: partition.replicas,
-                inSyncReplicasNodes: partition.inSyncReplicas,
-                offlineReplicas: partition.replicas.filter { brokers[$0]?.isFenced ?? true })
-            if namesIncomplete, !partition.reports.isEmpty {
-                let incomplete = context.core.metadata.completeness(of: partition).incompleteReplicas
-                described.unknownTaggedFields = [
-                    IncompleteReplicasField.make(numbers: incomplete.map { Int64($0) })
-                ]
-            }
-            return described
-        }
-        return MetadataResponse.MetadataResponseTopic(
-            name: topic.name, topicID: topic.id, isInternal: InternalTopics.contains(topic.name),
-            partitions: partitions,
-            topicAuthorizedOperations: request.includeTopicAuthorizedOperations
-                ? context.authorizedOperations(on: .topic, topic.name) : operationsNotAsked)
     }
 
     /// The broker that clients send requests for the controller to: the active controller if they can reach

@@ -75,7 +75,8 @@ enum ReassignmentHandlers {
                 }
             }
         } else {
-            asked = topics.sortedByName.map { ($0, Array($0.partitions.indices)) }
+            let moving = topics.all.filter { $0.partitions.contains { ongoing($0, 0) != nil } }
+            asked = moving.sorted { $0.name < $1.name }.map { ($0, Array($0.partitions.indices)) }
         }
         context.respond(
             ListPartitionReassignmentsResponse(

@@ -5,6 +5,7 @@ internal import RaftController
 internal import RecordFormat
 internal import Security
 internal import Settings
+internal import Transport
 
 /// CreateTopics, DeleteTopics and CreatePartitions.
 enum TopicHandlers {
@@ -39,6 +40,30 @@ enum TopicHandlers {
     private static func timeout(_ milliseconds: Int32, isDraft: Bool) -> Int64? {
         isDraft ? nil : Int64(milliseconds)
     }
+
+    /// Calls `done` when this node has created its replicas, or half of the request's time has passed. That
+    /// paces a client that creates many topics.
+    private static func afterReplicasFollow(
+        _ context: RequestContext, timeout: Int64?, _ done: @escaping @Sendable () -> Void
+    ) {
+        // The connection of another node carries the requests of all its clients.
+        guard let timeout, timeout > 0, !context.isForwarded else { return done() }
+        let (lane, waiting) = (context.core.lane, Locked<(@Sendable () -> Void)?>(done))
+        let finish: @Sendable () -> Void = { waiting.withLock { $0.take() }?() }
+        let spent = Int64((lane.now - context.arrival) / 1_000_000)
+        let timer = lane.schedule(afterMilliseconds: max(min(timeout / 2, longestPace) - spent, 0), finish)
+        context.broker.siblings.start { broker, followed in
+            broker.roles.queue.whenEmpty(followed)
+        } then: {
+            lane.perform {
+                lane.cancel(timer)
+                finish()
+            }
+        }
+    }
+
+    /// In milliseconds. Clients give up a connection after 30 s, whatever time the request allows.
+    private static let longestPace: Int64 = 10_000
 
     // MARK: CreateTopics
 
@@ -80,8 +105,10 @@ enum TopicHandlers {
             case .failure(let refusal):
                 answers += topics.map { failed($0.name, refusal, context) }
             }
-            context.respond(
-                CreateTopicsResponse(topics: answers), pausingAtLeast: answer.pauseMilliseconds)
+            let response = CreateTopicsResponse(topics: answers)
+            afterReplicasFollow(context, timeout: timeout) {
+                context.respond(response, pausingAtLeast: answer.pauseMilliseconds)
+            }
         }
     }
 

@@ -39,25 +39,42 @@ public struct ReplicationStatus: Sendable {
 extension BrokerLanes {
     /// See `BrokerNode.replicationStatus`.
     func replicationStatus(isSorted: Bool) -> ReplicationStatus? {
-        BlockingCall.wait { done in
+        guard var status = countPartitions(ofTopics: nil) else { return nil }
+        let answers: [(offlineReplicaCount: Int, followers: [FollowerLag])]? = BlockingCall.wait {
+            [hasFollowers = status.hasFollowers] done in
             let isSent = first.perform { first in
-                var status = ReplicationStatus()
-                status.countPartitions(ofTopic: nil, first.core)
-                first.gatherFromAllReplicas { [hasFollowers = status.hasFollowers] lane in
-                    lane.core.replicas.status(
-                        hasFollowers: hasFollowers, now: lane.core.monotonicTime)
-                } done: { answers in
-                    for answer in answers {
-                        status.offlineReplicaCount += answer.offlineReplicaCount
-                        status.followers += answer.followers
-                    }
-                    status.limitFollowers()
-                    if isSorted { status.sortFollowers() }
-                    done(status)
+                first.gatherFromAllReplicas { lane in
+                    lane.core.replicas.status(hasFollowers: hasFollowers, now: lane.core.monotonicTime)
+                } done: {
+                    done($0)
                 }
             }
             if !isSent { done(nil) }
         }
+        guard let answers else { return nil }
+        for answer in answers {
+            status.offlineReplicaCount += answer.offlineReplicaCount
+            status.followers += answer.followers
+        }
+        status.limitFollowers()
+        if isSorted { status.sortFollowers() }
+        return status
+    }
+
+    /// Counts on the caller's thread, which must be no lane.
+    /// - Parameter names: nil for all topics.
+    /// - Returns: nil if the node is stopping.
+    func countPartitions(ofTopics names: [String]?) -> ReplicationStatus? {
+        let view: (MetadataImage, SettingValues)? = BlockingCall.wait { done in
+            if !first.perform({ done(($0.core.metadata, $0.core.settings)) }) { done(nil) }
+        }
+        guard let (metadata, settings) = view else { return nil }
+        var status = ReplicationStatus()
+        for topic in names?.compactMap({ metadata.topics[$0] }) ?? Array(metadata.topics.all) {
+            let minimum = metadata.settings(of: topic, broker: settings)[TopicSettings.minimumInSyncReplicas]
+            status.count(topic.partitions, minimum: minimum, nodeID: first.core.nodeID)
+        }
+        return status
     }
 }
 
@@ -71,20 +88,15 @@ extension PartitionImage {
 }
 
 extension ReplicationStatus {
-    mutating func countPartitions(ofTopic name: String?, _ core: LaneCore) {
-        let (metadata, nodeID) = (core.metadata, core.nodeID)
-        let topics =
-            name.map { name in metadata.topics[name].map { [$0] } ?? [] } ?? Array(metadata.topics.all)
-        for topic in topics {
-            let minimum = core.topicSettings(topic)[TopicSettings.minimumInSyncReplicas]
-            for partition in topic.partitions {
-                let health = partition.health(minimum: minimum)
-                let isReassigning = !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty
-                cluster.add(health, isReassigning: isReassigning)
-                guard partition.leader == nodeID else { continue }
-                led.add(health, isReassigning: isReassigning)
-                if partition.replicas.count > 1 { hasFollowers = true }
-            }
+    fileprivate mutating func count(_ partitions: some Sequence<PartitionImage>, minimum: Int, nodeID: Int32)
+    {
+        for partition in partitions {
+            let health = partition.health(minimum: minimum)
+            let isReassigning = !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty
+            cluster.add(health, isReassigning: isReassigning)
+            guard partition.leader == nodeID else { continue }
+            led.add(health, isReassigning: isReassigning)
+            if partition.replicas.count > 1 { hasFollowers = true }
         }
     }
 }

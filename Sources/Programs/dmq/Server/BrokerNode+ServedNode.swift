@@ -14,7 +14,7 @@ extension BrokerNode: ServedNode {
     public var historyType: any HistoryPoint.Type { HistorySample.self }
 
     public func controller() -> (any ControllerFacts)? { controllerStatus() }
-    public func partitionCounts() -> PartitionCounts? { replicationStatus()?.cluster }
+    public func partitionCounts() -> PartitionCounts? { replicationStatus(isSorted: false)?.cluster }
     public func rejections() -> [any RejectionFacts]? { recentRejections() }
 
     public func activity() -> (controller: (any ControllerFacts)?, lanes: [LaneCounters])? {

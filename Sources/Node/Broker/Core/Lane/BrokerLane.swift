@@ -153,6 +153,8 @@ final class BrokerLane: @unchecked Sendable {
     private func close() {
         if index == 0 { controller.stop() }
         core.peers.close()
+        // The next start would keep the logs of deleted topics as strays.
+        roles.finishRemovals()
         endServices()
         endReplicas()
         core.logs.close()
@@ -166,6 +168,7 @@ final class BrokerLane: @unchecked Sendable {
         core.coldReads.end()
         for service in services { service.close() }
         wokenFetches.removeAll()
+        roles.queue.end()
         core.foreground.end()
         core.background.end()
         memory.close()
@@ -200,7 +203,7 @@ final class BrokerLane: @unchecked Sendable {
         updateSettings()
         updateBrokers()
         for service in services { service.begin() }
-        roles.applyAll()
+        roles.begin()
         roles.followDemotions()
         hasBegun = true
     }
@@ -216,6 +219,10 @@ final class BrokerLane: @unchecked Sendable {
     }
 
     func applyMetadataChange(_ change: MetadataChange) {
+        core.lane.attribute(to: "metadata update") { apply(change) }
+    }
+
+    private func apply(_ change: MetadataChange) {
         switch change {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
         case .shared(let update, let offer): follow(core.take(update, offer))
@@ -284,6 +291,16 @@ final class BrokerLane: @unchecked Sendable {
     func owns(_ partition: TopicPartition) -> Bool {
         if outgoing[partition] != nil { return true }
         return placement.lane(of: partition) == index && !incoming.contains(partition)
+    }
+
+    /// As `LaneCore.leader`, but a replica that waits for its role gets it now. Otherwise a producer's first
+    /// batch might be refused and its second one appended.
+    @inline(__always)
+    func leaderForAppend(to partition: TopicPartition) throws(ReplicaError) -> LeaderReplica {
+        do { return try core.leader(of: partition) } catch {
+            roles.queue.expedite(partition)
+            return try core.leader(of: partition)
+        }
     }
 
     /// Tells the replicas which brokers may be in sync.

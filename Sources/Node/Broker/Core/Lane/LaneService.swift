@@ -43,7 +43,7 @@ protocol LaneService: AnyObject {
     /// `LaneCore.settings` has changed.
     func settingsChanged()
 
-    /// `LaneCore.metadata` has changed, and the lane's replicas have their new roles.
+    /// `LaneCore.metadata` has changed, and unless they are many, the lane's replicas have their new roles.
     func metadataChanged(_ delta: MetadataDelta)
 
     /// A replica of this lane was assigned a role, which may be the one that it had.

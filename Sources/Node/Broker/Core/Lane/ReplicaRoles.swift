@@ -11,6 +11,11 @@ final class ReplicaRoles {
     private let core: LaneCore
     let reporter: ReplicaReporter
     private let flusher: LogFlusher
+    private(set) lazy var queue = RoleQueue(core) { [unowned self] partition in
+        if broker.owns(partition) { applyMetadata(to: partition) }
+    }
+    /// The partition counts of deleted topics that may still have replicas in the queue.
+    private var removing: NameDictionary<Int> = [:]
     /// The demotions that the replicas know of, by node ID.
     private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
     /// The working log directories that they know of, by node ID.
@@ -40,10 +45,21 @@ final class ReplicaRoles {
         reporter = ReplicaReporter(core, broker.controller)
     }
 
-    func applyAll() { for topic in core.metadata.topics.all { applyAll(topic) } }
+    /// Gives the recovered logs their roles, and creates the missing ones.
+    func begin() {
+        for topic in core.metadata.topics.all {
+            for (number, image) in topic.partitions.enumerated() where image.replicas.contains(core.nodeID) {
+                let partition = TopicPartition(topic: topic.name, partition: Int32(number))
+                if broker.owns(partition), !core.isOffline(partition) {
+                    reporter.examineRecovered(partition, image)
+                }
+            }
+            updateAll(topic)
+        }
+    }
 
-    /// Whether some logs may still have the broker's previous settings.
-    var hasOutdatedSettings: Bool { !outdated.isEmpty }
+    /// Whether some logs may still have previous settings.
+    var hasOutdatedSettings: Bool { !outdated.isEmpty || !queue.isEmpty }
 
     /// Applies the broker's new settings to all replicas, over several turns if there are many.
     func settingsChanged() {
@@ -59,7 +75,7 @@ final class ReplicaRoles {
         var work = 0
         while work < SlicedWork.turnBudget, let id = outdated.popLast() {
             guard let topic = core.metadata.topics[id] else { continue }
-            applyAll(topic)
+            updateAll(topic)
             work += Self.topicWork + topic.partitions.count
         }
         if outdated.isEmpty, exchange(&needsAnotherPass, with: false) {
@@ -84,26 +100,36 @@ final class ReplicaRoles {
     /// Updates the partitions whose metadata or settings have changed.
     func follow(_ delta: MetadataDelta) {
         let metadata = core.metadata
+        if queue.isEmpty, !removing.isEmpty { removing = [:] }
+        // A mirror's end offsets and the logs that a recovered quorum keeps depend on this moment.
+        let isUrgent = delta.changesMirrors || core.logs.keepsDeletedLogs
         for (id, deleted) in delta.deletedTopics {
-            remove(deleted.name, deleted.partitionCount)
+            remove(deleted.name, deleted.partitionCount, isUrgent: isUrgent)
             core.metrics.forget(id)
         }
         for (id, change) in delta.topics {
             guard let topic = metadata.topics[id] else { continue }
-            var settings: ReplicaSettings?
-            for number in change.partitions { apply(topic, number, &settings) }
+            // Requests for the new topic must not find the replicas of its predecessor.
+            if let count = removing.removeValue(forKey: topic.name) {
+                remove(topic.name, count, isUrgent: true)
+            }
+            update(topic, change.partitions, isUrgent: isUrgent)
         }
         for id in delta.remoteLogs {
-            guard let topic = metadata.topics[id.topicID] else { continue }
-            var settings: ReplicaSettings?
-            apply(topic, id.partition, &settings)
+            if let topic = metadata.topics[id.topicID] { update(topic, [id.partition], isUrgent: true) }
         }
         for resource in delta.configurations where resource.type == .topic {
-            if let topic = metadata.topics[resource.name] { applyAll(topic) }
+            if let topic = metadata.topics[resource.name] { updateAll(topic) }
         }
     }
 
-    /// Has a replica that comes from another lane follow this lane's metadata.
+    /// Deletes the replicas that wait for that.
+    func finishRemovals() {
+        for partition in queue.partitions
+        where core.image(of: partition)?.replicas.contains(core.nodeID) != true { queue.expedite(partition) }
+    }
+
+    /// Has a replica of this lane follow the metadata at once.
     func applyMetadata(to partition: TopicPartition) {
         guard core.knows(partition), let topic = core.metadata.topics[partition.topic] else {
             return applyRoleChange(core.replicas.remove(partition))
@@ -112,25 +138,49 @@ final class ReplicaRoles {
         apply(topic, partition.partition, &settings)
     }
 
-    private func remove(_ topic: String, _ partitionCount: Int) {
+    private func remove(_ topic: String, _ partitionCount: Int, isUrgent: Bool) {
         for number in 0..<Int32(clamping: partitionCount) {
             let partition = TopicPartition(topic: topic, partition: number)
-            if broker.owns(partition) { applyRoleChange(core.replicas.remove(partition)) }
+            guard broker.owns(partition) else { continue }
+            if !isUrgent, core.logs[partition] != nil, queue.postpone(partition, .log) {
+                removing[topic] = partitionCount
+            } else {
+                applyRoleChange(core.replicas.remove(partition))
+            }
         }
     }
 
-    private func applyAll(_ topic: TopicImage) {
+    private func updateAll(_ topic: TopicImage) { update(topic, 0..<Int32(topic.partitions.count)) }
+
+    /// Has some replicas of a topic follow the metadata, now or in later turns.
+    private func update(_ topic: TopicImage, _ numbers: some Sequence<Int32>, isUrgent: Bool = false) {
+        // All clients depend on the few partitions of coordinators.
+        let isUrgent = isUrgent || InternalTopics.contains(topic.name)
         var settings: ReplicaSettings?
-        for number in topic.partitions.indices { apply(topic, Int32(number), &settings) }
+        var isNumbered = false
+        for number in numbers {
+            let partition = TopicPartition(topic: topic.name, partition: number)
+            let isAssigned = topic.partitions[Int(number)].replicas.contains(core.nodeID)
+            // Also for the partitions of other lanes, whose records this one sends.
+            if isAssigned, !exchange(&isNumbered, with: true) {
+                _ = core.metrics.number(of: topic.id, topic.name)
+            }
+            guard broker.owns(partition) else { continue }
+            let hasLog = core.logs[partition] != nil
+            if !isUrgent, isAssigned || hasLog, queue.postpone(partition, isAssigned && hasLog ? .role : .log)
+            {
+                continue
+            }
+            apply(topic, number, &settings)
+        }
     }
 
     /// Updates the partitions that this broker leads, although their own metadata are the same.
     func applyLed() {
+        let own = core.nodeID
         for topic in core.metadata.topics.all {
-            var settings: ReplicaSettings?
-            for number in topic.partitions.indices where topic.partitions[number].leader == core.nodeID {
-                apply(topic, Int32(number), &settings)
-            }
+            let numbers = 0..<Int32(topic.partitions.count)
+            update(topic, numbers.lazy.filter { topic.partitions[Int($0)].leader == own })
         }
     }
 
@@ -149,13 +199,10 @@ final class ReplicaRoles {
     private func apply(_ topic: TopicImage, _ number: Int32, _ known: inout ReplicaSettings?) {
         let partition = TopicPartition(topic: topic.name, partition: number)
         let image = topic.partitions[Int(number)]
-        // Also for the partitions of other lanes, whose records this one sends.
-        let topicNumber =
-            image.replicas.contains(core.nodeID) ? core.metrics.number(of: topic.id, topic.name) : 0
-        guard broker.owns(partition),
-            image.replicas.contains(core.nodeID) || core.replicas.role(of: partition) != .absent,
-            !core.isOffline(partition)
-        else { return }
+        let isAssigned = image.replicas.contains(core.nodeID)
+        // A recovered log may have lost its assignment before its first turn in the queue.
+        let exists = core.replicas.role(of: partition) != .absent || core.logs[partition]?.topicID == topic.id
+        guard broker.owns(partition), isAssigned || exists, !core.isOffline(partition) else { return }
         let settings = known ?? replicaSettings(of: topic)
         known = settings
         flusher.note(settings.log.flushMilliseconds)
@@ -170,7 +217,7 @@ final class ReplicaRoles {
         assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
         assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
-        assignment.topicNumber = topicNumber
+        assignment.topicNumber = isAssigned ? core.metrics.number(of: topic.id, topic.name) : 0
         assignment.settings.isOnlyCopy = core.metadata.isOnlyCopy(image, of: topic.id)
         assignment.isMirrored = core.metadata.mirrors.isReadOnly(topic.id)
         assignment.hasSteppedDown = core.hasSteppedDown(from: image)
@@ -184,7 +231,6 @@ final class ReplicaRoles {
         assignment.barredReplicas += image.replicas.filter {
             core.metadata.brokers[$0]?.hasDirectory(of: image) == false
         }
-        if !broker.hasBegun { reporter.examineRecovered(partition, image) }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
         reporter.note(partition, image)

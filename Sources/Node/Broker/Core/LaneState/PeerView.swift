@@ -19,16 +19,22 @@ struct PeerView: Sendable, Equatable {
         if isDeposed { return partition.replicas.count > 1 }
         return isOutOfTouch && partition.inSyncReplicas.contains(where: silentPeers.contains)
     }
+
+    /// The leader that this broker tells its clients.
+    func advertisedLeader(of partition: PartitionImage, by nodeID: Int32) -> Int32 {
+        let hasSteppedDown = partition.leader == nodeID && deposesLeader(of: partition)
+        return hasSteppedDown ? PartitionImage.noLeader : partition.leader
+    }
 }
 
 extension LaneCore {
     /// Whether the metadata name this broker as the leader of a partition, but it has stepped down.
     func hasSteppedDown(from partition: PartitionImage) -> Bool {
-        partition.leader == nodeID && peerView.deposesLeader(of: partition)
+        advertisedLeader(of: partition) != partition.leader
     }
 
     /// The leader that clients are told.
     func advertisedLeader(of partition: PartitionImage) -> Int32 {
-        hasSteppedDown(from: partition) ? PartitionImage.noLeader : partition.leader
+        peerView.advertisedLeader(of: partition, by: nodeID)
     }
 }

@@ -157,7 +157,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         // The part gives up its reference: the log keeps the buffer for as long as it needs it.
         let records = parts[index].takeRecords()
         do throws(ReplicaError) {
-            let leader = try owner.core.leader(of: parts[index].partition)
+            let leader = try owner.leaderForAppend(to: parts[index].partition)
             let asked = parts[index].topicID
             if asked != .none && leader.topicID != asked {
                 return parts[index].setAnswer(ProduceAnswer(.unknownTopicID))

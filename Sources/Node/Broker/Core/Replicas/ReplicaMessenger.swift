@@ -26,6 +26,9 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     let streams: StreamLinks
     /// The brokers that fetches were sent to, until the metadata of brokers change.
     private var leaders: [PeerBroker] = []
+    private var unsent = Backlog<InSyncProposal>()
+    /// The proposals that await their answers.
+    private var proposedCount = 0
 
     init(_ core: LaneCore, _ controller: ControllerAccess) {
         self.core = core
@@ -44,7 +47,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         }
         guard core.replicas.hasEffects else { return }
         let effects = core.replicas.takeEffects(now: now)
-        if !effects.proposals.isEmpty { propose(effects.proposals) }
+        if !effects.proposals.isEmpty { enqueue(effects.proposals) }
         for fetch in effects.fetches { send(fetch) }
         for (stream, step) in effects.streams { streams.perform(step, of: stream, to: leader(stream.leader)) }
         // The partitions of a stream that has just failed must not wait for an unrelated event.
@@ -111,7 +114,23 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
 
     // MARK: In-sync replicas
 
-    private func propose(_ proposals: [InSyncProposal]) {
+    /// The most partitions that the lane asks about at a time. The controller refuses a request with more
+    /// than 10,000, and every node applies the result of a request in one turn.
+    static let proposalWindow = 1_000
+
+    private func enqueue(_ proposals: [InSyncProposal]) {
+        for proposal in proposals { unsent.append(proposal) }
+        propose()
+    }
+
+    private func propose() {
+        var taken: [InSyncProposal] = []
+        while proposedCount + taken.count < Self.proposalWindow, let next = unsent.removeFirst() {
+            taken.append(next)
+        }
+        let proposals = taken
+        if proposals.isEmpty { return }
+        proposedCount += proposals.count
         let command = AlterPartition(
             brokerID: core.nodeID, brokerEpoch: core.brokerEpoch,
             changes: proposals.map { proposal in
@@ -129,6 +148,8 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
                 }
                 core.replicas.finish(proposal, outcome, now: now)
             }
+            proposedCount -= proposals.count
+            propose()
         }
     }
 

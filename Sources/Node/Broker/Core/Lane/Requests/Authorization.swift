@@ -55,14 +55,21 @@ extension RequestContext {
 
     /// All operations that the caller may perform on a resource, as responses report them (KIP-430).
     func authorizedOperations(on type: ResourceType, _ name: String) -> Int32 {
-        var operations = AccessOperations(type.operations)
-        if let policy = broker.accessPolicy {
-            operations.formIntersection(
-                core.metadata.accessControl.list.operations(
-                    of: caller.principal, former: caller.formerPrincipal, from: caller.host, on: type, name,
-                    policy))
+        authorizedOperations(on: type)(name)
+    }
+
+    /// The same for any thread, by the ACLs of this moment.
+    func authorizedOperations(on type: ResourceType) -> @Sendable (String) -> Int32 {
+        { [policy = broker.accessPolicy, list = core.metadata.accessControl.list, caller] name in
+            var operations = AccessOperations(type.operations)
+            if let policy {
+                operations.formIntersection(
+                    list.operations(
+                        of: caller.principal, former: caller.formerPrincipal, from: caller.host, on: type,
+                        name, policy))
+            }
+            return Int32(bitPattern: operations.rawValue)
         }
-        return Int32(bitPattern: operations.rawValue)
     }
 
     /// The same for the cluster; none for callers that may not describe it.

@@ -86,6 +86,7 @@ final class RequestContext: @unchecked Sendable {
     var version: Int16 { header.apiVersion }
     var connection: Connection { ticket.connection }
     var core: LaneCore { broker.core }
+    var isForwarded: Bool { envelope != nil }
 
     /// Has this node's controller decide a command for the request, see `ControllerAccess.submit`.
     func submit<Command: ControllerCommand>(

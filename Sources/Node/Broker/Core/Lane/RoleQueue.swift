@@ -1,0 +1,75 @@
+internal import Base
+internal import RecordFormat
+internal import Transport
+
+/// The partitions of a lane whose replicas have yet to follow the metadata.
+///
+/// One update can create, delete or re-elect thousands of partitions. The first ones follow at once, and the
+/// others in later turns, by the metadata of then. Until that, they behave as on a broker that lags behind.
+final class RoleQueue {
+    enum Kind: Int, CaseIterable {
+        /// A new leader, in-sync set or setting. Clients wait for these, so they go first.
+        case role
+        /// A log is created or deleted.
+        case log
+
+        /// In the units of `SlicedWork`.
+        var cost: Int { self == .role ? 2 : 16 }
+    }
+
+    private let core: LaneCore
+    private let follow: (TopicPartition) -> Void
+    private var kinds: [TopicPartition: Kind] = [:]
+    /// By kind. An entry that `kinds` lacks has had its turn.
+    private var lines = Kind.allCases.map { _ in Backlog<TopicPartition>() }
+    private var spent = (turn: 0, units: 0)
+    private var isScheduled = false
+    private var waiters: [() -> Void] = []
+
+    init(_ core: LaneCore, follow: @escaping (TopicPartition) -> Void) {
+        self.core = core
+        self.follow = follow
+    }
+
+    var isEmpty: Bool { kinds.isEmpty }
+    var partitions: some Sequence<TopicPartition> { kinds.keys }
+
+    /// Takes a partition if this turn has done enough.
+    /// - Returns: false if the caller has to update the replica now.
+    func postpone(_ partition: TopicPartition, _ kind: Kind) -> Bool {
+        let turn = core.lane.counters.turns.value
+        if turn != spent.turn { spent = (turn, 0) }
+        spent.units += kind.cost
+        guard spent.units > SlicedWork.turnBudget else { return false }
+        if kinds.updateValue(kind, forKey: partition) != kind { lines[kind.rawValue].append(partition) }
+        if !exchange(&isScheduled, with: true) { core.background.add(runSlice) }
+        return true
+    }
+
+    /// Updates a partition's replica now if it waits.
+    func expedite(_ partition: TopicPartition) {
+        if kinds.removeValue(forKey: partition) != nil { follow(partition) }
+    }
+
+    /// Calls `done` when no partition waits, unless the lane ends first.
+    func whenEmpty(_ done: @escaping () -> Void) { if isEmpty { done() } else { waiters.append(done) } }
+
+    func end() { (kinds, waiters) = ([:], []) }
+
+    private func runSlice() -> Int {
+        var work = 0
+        for kind in Kind.allCases {
+            while work < SlicedWork.turnBudget, let partition = lines[kind.rawValue].removeFirst() {
+                work += kinds[partition]?.cost ?? 0
+                expedite(partition)
+            }
+        }
+        if !isEmpty {
+            core.background.add(runSlice)
+            return work
+        }
+        (kinds, lines, isScheduled) = ([:], lines.map { _ in Backlog() }, false)
+        for done in exchange(&waiters, with: []) { done() }
+        return work
+    }
+}
