@@ -65,6 +65,18 @@ import Testing
         #expect(try #require(node.ask(.fetch(nil)).fetch).topics.isEmpty)
     }
 
+    @Test("an offset without a topic ID goes with its topic, even if the name is in use again")
+    func recreatedTopic() throws {
+        let node = try GroupNode()
+        node.setTopic("a", 0)
+        _ = node.ask(.commit([("a", 0, 5)]))
+        node.setTopic("a", 4)
+        _ = node.ask(.commit([("a", 1, 7)]))
+        #expect(try node.offset("a", 0) == 5)
+        _ = node.ask(.forgetTopics(["a"]))
+        #expect(try node.offset("a", 0) == -1 && node.offset("a", 1) == 7)
+    }
+
     @Test("what clients can make a coordinator keep is bounded")
     func bounds() throws {
         let node = try GroupNode()

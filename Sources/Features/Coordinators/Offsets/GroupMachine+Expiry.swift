@@ -48,7 +48,8 @@ extension GroupMachine {
         committed.topicID != .none && topic.id != committed.topicID
     }
 
-    /// Deletes all groups' offsets of the named topics, if these were deleted or recreated.
+    /// Deletes all groups' offsets of the named topics, if these were deleted or recreated. An offset
+    /// without a topic ID belongs to the deleted topic, because later commits wait behind this request.
     func forgetTopics(_ names: NameSet, _ effects: inout Effects) {
         effects.isAtomic = false
         workCount += groupCount
@@ -56,7 +57,7 @@ extension GroupMachine {
             let topics = offsets.topics(of: id)
             for name in topics.keys(among: names).sorted() {
                 for (partition, committed) in (topics[name] ?? [:]).sorted(by: { $0.key < $1.key })
-                where isOfDeletedTopic(name, committed) {
+                where committed.topicID == .none || isOfDeletedTopic(name, committed) {
                     let key = OffsetKey(group: id, topic: name, partition: partition)
                     effects.records.append(.offset(key, nil))
                 }
