@@ -72,17 +72,27 @@ struct RateMeterTests {
         #expect(meter.total(now: 2 * Self.second) == 0)
     }
 
+    @Test("The usage of 15,000 active clients is not forgotten")
+    func manyClients() {
+        let meters = QuotaMeters(windowCount: 2, windowSeconds: 1)
+        for number in 0..<15_000 {
+            let scope = QuotaScope(user: nil, clientID: "c\(number)")
+            for kind in [QuotaKind.produce, .fetch] { meters.meter(kind, scope, now: 0).record(1, now: 0) }
+        }
+        #expect(meters.count == 30_000)
+    }
+
     @Test("Meters are shared by who asks for the same, and bounded in number")
     func meters() {
-        let meters = QuotaMeters(windowCount: 3, windowSeconds: 1)
+        let meters = QuotaMeters(windowCount: 3, windowSeconds: 1, maximumCount: 100)
         let scope = QuotaScope(user: nil, clientID: "a")
         let first = meters.meter(.produce, scope, now: 0)
         #expect(meters.meter(.produce, scope, now: 0) === first)
         #expect(meters.meter(.fetch, scope, now: 0) !== first)
         first.record(1, now: 0)
-        for number in 0..<(2 * QuotaMeters.maximumCount) {
+        for number in 0..<200 {
             _ = meters.meter(.produce, QuotaScope(user: nil, clientID: "c\(number)"), now: 0)
-            #expect(meters.count <= QuotaMeters.maximumCount)
+            #expect(meters.count <= 100)
         }
         // The one that was used is still there.
         #expect(meters.meter(.produce, scope, now: 0) === first)

@@ -49,11 +49,19 @@ import Testing
             "\\p{L}",
             "(?<n-a>b)", "(?", "(?i", "(?P", "\\x4", "\\x{110000}", "\\Z", "(?)",
             String(repeating: "(", count: 200) + String(repeating: ")", count: 200),
-            String(repeating: "a", count: 5_000), "((a{100}){100}){100}",
+            String(repeating: "a", count: 20_000), "((a{100}){100}){100}",
             String(repeating: "(", count: 90) + String(repeating: "){1000}", count: 90),
         ])
     func refused(pattern: String) {
         #expect(throws: PatternError.self) { try TopicPattern(pattern) }
+    }
+
+    @Test("an expression may list hundreds of topics")
+    func longChoice() throws {
+        let names = (0..<300).map { "\($0)-orders-of-a-tenant" }
+        var compiled = try TopicPattern(names.joined(separator: "|"))
+        let found = try compiled.matches(among: [names[0], names[299], "other"])
+        #expect(found.count == 2)
     }
 
     @Test("what others take exponential time for costs a little for each byte")

@@ -82,6 +82,8 @@ public struct LogConfiguration: Sendable, Equatable {
     public var fileDeleteDelayMilliseconds: Int64 = 60_000
     /// `producer.id.expiration.ms`: how long the state of an idle producer is kept.
     public var producerIDExpirationMilliseconds: Int64 = 24 * 3_600_000
+    /// `dmq.partition.producers.max`: the most producers whose state is kept.
+    public var maximumProducerCount = ProducerStates.defaultMaximumCount
     /// `dmq.ack.durability`: whether appends are acknowledged after the sync or after the write.
     public var durability = AckDurability.synced
     /// `dmq.record.validation`. A compacted log always validates all records, because each needs a key.

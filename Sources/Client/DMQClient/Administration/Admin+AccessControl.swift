@@ -95,10 +95,23 @@ extension Admin {
             })
     }
 
-    /// Creates access control entries. Those that exist already are no error.
+    /// Creates access control entries. Those that exist already are no error. Thousands of entries take
+    /// several requests, so some may exist although the call throws.
     /// - Returns: a result for each entry, in their order.
     public func createAccess(
         _ entries: [AccessControlEntry]
+    ) async throws(ClientError) -> [Result<Void, ClientError>] {
+        // A controller takes 10,000 entries or 8 MiB at a time.
+        let batchCount = 5_000
+        var results: [Result<Void, ClientError>] = []
+        for start in stride(from: 0, to: max(entries.count, 1), by: batchCount) {
+            results += try await createAccess(inOneRequest: entries[start...].prefix(batchCount))
+        }
+        return results
+    }
+
+    private func createAccess(
+        inOneRequest entries: ArraySlice<AccessControlEntry>
     ) async throws(ClientError) -> [Result<Void, ClientError>] {
         let request = CreateACLsRequest(
             creations: entries.map {

@@ -71,7 +71,8 @@ extension LogRecovery {
         log.checkpointedLogStartOffset = base
         log.checkpointedRecoveryPoint = min(opening.recoveryPoint ?? .zero, base)
         log.producers = ProducerStates(
-            expirationMilliseconds: opening.configuration.producerIDExpirationMilliseconds, logger: logger)
+            expirationMilliseconds: opening.configuration.producerIDExpirationMilliseconds,
+            maximumCount: opening.configuration.maximumProducerCount, logger: logger)
         log.producers.removeAll(endOffset: base)
         log.pendingCreation = pendingCreation
         return log

@@ -100,7 +100,8 @@ struct ProducerStateBuilder {
 
     private var empty: ProducerStates {
         ProducerStates(
-            expirationMilliseconds: configuration.producerIDExpirationMilliseconds, logger: logger)
+            expirationMilliseconds: configuration.producerIDExpirationMilliseconds,
+            maximumCount: configuration.maximumProducerCount, logger: logger)
     }
 
     private func replay(

@@ -83,7 +83,7 @@ struct ProducerTable: Sendable {
             .warn, "producer state evicted before its expiration",
             [
                 LogField("forgotten", evicted.count), LogField("held", entries.count),
-                LogField("maximum", maximumCount),
+                LogField("maximum", maximumCount), LogField("setting", "dmq.partition.producers.max"),
             ])
     }
 

@@ -19,8 +19,8 @@ extension BrokerSettings {
         meaning: "the maximum bytes of records in one fetch response, even if the client requests more")
     public static let fetchSessionSlots = BrokerSetting<Int>(
         "max.incremental.fetch.session.cache.slots", default: 1000, .atLeast(0),
-        meaning: "the maximum number of fetch sessions on a broker; a client without a session"
-            + " lists all its partitions in every fetch")
+        meaning: "the number of fetch sessions that a broker keeps; up to twice as many if its lanes are"
+            + " used unevenly; a client without a session lists all its partitions in every fetch")
     public static let maximumPartitionsPerRequest = BrokerSetting<Int>(
         "max.request.partition.size.limit", default: 2000, .atLeast(1),
         meaning: "the maximum number of partitions in one DescribeTopicPartitions response")
@@ -28,6 +28,11 @@ extension BrokerSettings {
         "producer.id.expiration.ms", default: 86_400_000, .atLeast(1), .milliseconds, .clusterWide,
         meaning: "a partition drops the state of an idempotent producer that has not written to it"
             + " for this many milliseconds")
+    /// The upper bound keeps a snapshot of the producers readable.
+    public static let maximumPartitionProducers = BrokerSetting<Int>(
+        "dmq.partition.producers.max", default: 100_000, .integers(1...5_000_000),
+        meaning: "the most idempotent producers whose state one partition keeps; beyond it, those"
+            + " that have been idle for longest expire early")
     public static let maximumBrokerPartitions = BrokerSetting<Int>(
         "dmq.broker.partitions.max", default: 100_000, .atLeast(1), .none, .clusterWide,
         meaning: "the most partition replicas that the controller places on one broker")
@@ -38,7 +43,7 @@ extension BrokerSettings {
             partitionCount.descriptor, replicationFactor.descriptor, autoCreateTopics.descriptor,
             deleteTopics.descriptor, fetchMaximumBytes.descriptor, fetchSessionSlots.descriptor,
             maximumPartitionsPerRequest.descriptor, producerIDExpirationMilliseconds.descriptor,
-            maximumBrokerPartitions.descriptor,
+            maximumPartitionProducers.descriptor, maximumBrokerPartitions.descriptor,
         ])
 
     public static let retentionCheckMilliseconds = BrokerSetting<Int64>(

@@ -54,7 +54,7 @@ extension BrokerSettings {
         "group.share.max.share.sessions", default: 2000, .atLeast(1),
         meaning: "the maximum number of share sessions on a broker; each member has one")
     public static let shareMaximumPartitions = BrokerSetting<Int>(
-        "dmq.share.max.partitions", default: 10_000, .atLeast(1),
+        "dmq.share.max.partitions", default: 200_000, .atLeast(1),
         meaning: "the maximum number of share partitions (one for each group and partition) that a broker"
             + " serves at one time")
     public static let shareMaximumPostponed = BrokerSetting<Int>(

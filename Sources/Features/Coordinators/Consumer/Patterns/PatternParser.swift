@@ -19,7 +19,7 @@ struct PatternParser {
     private var flags = Flags()
     private var depth = 0
 
-    static let byteLimit = 4_096
+    static let byteLimit = 16_384
     private static let depthLimit = 100
     /// The largest count in `{n,m}`, the same as in RE2.
     private static let repetitionLimit = 1_000

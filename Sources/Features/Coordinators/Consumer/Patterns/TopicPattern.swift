@@ -34,10 +34,10 @@ public struct TopicPattern {
     /// The work done by matching so far, in bytes and instructions examined.
     private(set) var cost = 0
 
-    /// The maximum number of instructions in a compiled expression, similar to the limit in RE2J, the library
-    /// that Kafka uses. This also limits the size of each cached DFA state.
-    private static let programLimit = 2_000
-    private static let emissionLimit = 20_000
+    /// The maximum number of instructions in a compiled expression: enough for a choice among some hundred
+    /// names. This also limits the size of each cached DFA state.
+    private static let programLimit = 10_000
+    private static let emissionLimit = 40_000
     /// The maximum number of cached DFA states. The cache is cleared when it is full.
     private static let stageLimit = 400
     /// The maximum number of steps for matching a list of names. This many steps take about 0.1 seconds. A

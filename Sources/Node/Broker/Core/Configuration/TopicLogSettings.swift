@@ -65,6 +65,7 @@ extension TopicSettingValues {
         result.deleteRetentionMilliseconds = self[TopicSettings.deleteRetentionMilliseconds]
         result.producerIDExpirationMilliseconds = Int64(
             broker[BrokerSettings.producerIDExpirationMilliseconds])
+        result.maximumProducerCount = broker[BrokerSettings.maximumPartitionProducers]
         result.durability = self[TopicSettings.durability] == .synced ? .synced : .pageCache
         result.recordValidation =
             switch self[TopicSettings.recordValidation] {

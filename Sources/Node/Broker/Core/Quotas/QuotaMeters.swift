@@ -13,9 +13,11 @@ final class QuotaMeters: Sendable {
     let windowSeconds: Int
 
     /// Clients choose their IDs and could make as many up as they like; each takes about a kilobyte here.
-    static let maximumCount = 20_000
+    /// Half of it must hold the three meters of every active client.
+    private let maximumCount: Int
 
-    init(windowCount: Int, windowSeconds: Int) {
+    init(windowCount: Int, windowSeconds: Int, maximumCount: Int = 100_000) {
+        self.maximumCount = maximumCount
         self.windowCount = windowCount
         self.windowSeconds = windowSeconds
     }
@@ -25,7 +27,7 @@ final class QuotaMeters: Sendable {
         meters.withLock { meters in
             let key = Key(kind: kind, scope: scope)
             if let known = meters[key] { return known }
-            if meters.count >= Self.maximumCount { Self.makeRoom(&meters, now: now) }
+            if meters.count >= maximumCount { makeRoom(&meters, now: now) }
             let made = RateMeter(windowCount: windowCount, windowSeconds: windowSeconds)
             meters[key] = made
             return made
@@ -34,7 +36,7 @@ final class QuotaMeters: Sendable {
 
     /// Evicts idle meters, which are equivalent to new ones. If too many remain, all are dropped, so that
     /// memory stays bounded whatever clients do.
-    private static func makeRoom(_ meters: inout [Key: RateMeter], now: UInt64) {
+    private func makeRoom(_ meters: inout [Key: RateMeter], now: UInt64) {
         meters = meters.filter { $0.value.total(now: now) > 0 }
         if meters.count > maximumCount / 2 { meters.removeAll() }
     }
