@@ -14,10 +14,14 @@ enum LagEndpoints {
         Endpoint(
             "GET", "/api/v1/lag", "listLag",
             "Lag of all consumer groups, and the partitions in which they are stalled.",
-            parameters: [stallParameter],
+            parameters: [
+                stallParameter,
+                .query("search", .text, "only groups with this in their names, in any case"),
+            ],
             answer: .json(
                 .object([
-                    SchemaField("groups", .list(.named("GroupLagSummary"))),
+                    SchemaField("groups", .list(.named("GroupLagSummary")), "the first \(groupLimit)"),
+                    SchemaField("groupCount", .count, "including those beyond the list"),
                     SchemaField("standstills", .list(.named("Standstill"))),
                     SchemaField("stalls", .list(.named("Stall")), "one for each reason, the worst first"),
                     SchemaField("isComplete", .boolean, "false: there are more groups or standstills"),
@@ -148,7 +152,10 @@ enum LagEndpoints {
 
     private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let (listed, missing) = try GroupEndpoints.findAll(call)
-        let all = listed.filter { !$0.isShareGroup }
+        let search = call.textIfGiven("search")?.lowercased() ?? ""
+        let all = listed.filter {
+            !$0.isShareGroup && (search.isEmpty || $0.groupID.lowercased().contains(search))
+        }
         let groups = all.prefix(groupLimit)
         let committed = try CommittedOffsets.ask(of: groups.map(\.groupID), call)
         let partitions = Set(committed.values.joined().map(\.partition))
@@ -190,6 +197,7 @@ enum LagEndpoints {
                     }
                 }
             }
+            json.field("groupCount", all.count)
             write(found, descriptions, &json)
             json.field("isComplete", groups.count == all.count && readCount < readLimit)
             json.array("missingBrokers") { json in for id in missing { json.value(id) } }

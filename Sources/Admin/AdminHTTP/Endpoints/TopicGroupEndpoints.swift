@@ -31,8 +31,10 @@ enum TopicGroupEndpoints {
         )
     ]
 
-    /// Groups that one request examines: each one with members takes requests of its own.
-    private static let groupLimit = 1000
+    /// The groups whose offsets are in memory at a time.
+    private static let batchCount = 1000
+    /// Offsets are looked up for so long.
+    private static let offsetNanoseconds: UInt64 = 10_000_000_000
     /// Members are looked up for so long. Afterwards only committed offsets count.
     private static let memberNanoseconds: UInt64 = 5_000_000_000
 
@@ -41,15 +43,20 @@ enum TopicGroupEndpoints {
         let partitions = try TopicEndpoints.describe(name, call).partitions.map {
             TopicPartition(topic: name, partition: $0.partitionIndex)
         }
-        let (all, missing) = try GroupEndpoints.findAll(call)
-        let groups = all.prefix(groupLimit)
-        let committed = try CommittedOffsets.ask(of: groups.filter { !$0.isShareGroup }.map(\.groupID), call)
+        let (groups, missing) = try GroupEndpoints.findAll(call)
+        let committed = try offsets(of: groups.filter { !$0.isShareGroup }.map(\.groupID), in: name, call)
         let ends = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.latest, call)
         let deadline = call.server.timeSource.monotonicNanoseconds() + memberNanoseconds
-        var isComplete = committed.count + groups.count(where: \.isShareGroup) == all.count
+        var isComplete = committed.count + groups.count(where: \.isShareGroup) == groups.count
         var readers: [(group: ListGroupsResponse.ListedGroup, memberCount: Int, lag: Int64?)] = []
+        // Known readers come first, so that thousands of other groups do not use up their time.
+        var memberCounts: NameDictionary<Int> = [:]
+        for group in groups where committed[group.groupID]?.isEmpty == false {
+            memberCounts[group.groupID] = memberCount(of: group, reading: name, until: deadline, call)
+        }
         for group in groups {
-            let members = memberCount(of: group, reading: name, until: deadline, call)
+            let members =
+                memberCounts[group.groupID] ?? memberCount(of: group, reading: name, until: deadline, call)
             if members == nil { isComplete = false }
             if group.isShareGroup {
                 let hasTime = call.server.timeSource.monotonicNanoseconds() < deadline
@@ -60,7 +67,7 @@ enum TopicGroupEndpoints {
                 }
                 continue
             }
-            let entries = (committed[group.groupID] ?? []).filter { $0.partition.topic == name }
+            let entries = committed[group.groupID] ?? []
             if entries.isEmpty, (members ?? 0) == 0 { continue }
             var lag: Int64?
             for entry in entries {
@@ -79,6 +86,22 @@ enum TopicGroupEndpoints {
             json.array("missingBrokers") { json in for id in missing { json.value(id) } }
             json.field("isComplete", isComplete)
         }
+    }
+
+    /// Groups that cannot be asked in time are missing.
+    private static func offsets(
+        of groups: [String], in topic: String, _ call: Call
+    ) throws(RequestRefusal) -> NameDictionary<[CommittedOffsets.Entry]> {
+        let deadline = call.server.timeSource.monotonicNanoseconds() + offsetNanoseconds
+        var found: NameDictionary<[CommittedOffsets.Entry]> = [:]
+        for start in stride(from: 0, to: groups.count, by: batchCount)
+        where call.server.timeSource.monotonicNanoseconds() < deadline {
+            let batch = Array(groups[start...].prefix(batchCount))
+            for (group, entries) in try CommittedOffsets.ask(of: batch, call) {
+                found[group] = entries.filter { $0.partition.topic == topic }
+            }
+        }
+        return found
     }
 
     /// Nil if the group cannot be described in time.

@@ -77,11 +77,16 @@ enum TransactionEndpoints {
         let own = try call.ask(ListTransactionsRequest(), version: 0)
         try RequestRefusal.check(own.errorCode, subject: "transactions")
         let others = try call.askOthers(ListTransactionsRequest(), version: 0)
-        let elsewhere = others.answers.flatMap(\.response.transactionStates)
-        let shown = try call.describable(transactionalIDs: elsewhere.map(\.transactionalID))
-        let listed = own.transactionStates + elsewhere.filter { shown.contains($0.transactionalID) }
+        let listed = own.transactionStates + others.answers.flatMap(\.response.transactionStates)
         let open = NameSet(listed.filter { isOpen($0.transactionState) }.map(\.transactionalID))
-        let ids = open.sorted() + NameSet(listed.map(\.transactionalID)).subtracting(open).sorted()
+        let all = open.sorted() + NameSet(listed.map(\.transactionalID)).subtracting(open).sorted()
+        // One request cannot ask for the permissions of millions of IDs, and only the first are shown.
+        var ids: [String] = []
+        for start in stride(from: 0, to: all.count, by: limit) where ids.count <= limit {
+            let batch = Array(all[start...].prefix(limit))
+            let shown = try call.describable(transactionalIDs: batch)
+            ids += batch.filter { shown.contains($0) }
+        }
         let (found, silent) = try describe(Array(ids.prefix(limit)), call)
         let described = NameDictionary<Transaction>(
             found.filter { $0.state.errorCode == .none }.map { ($0.state.transactionalID, $0) },

@@ -19,7 +19,13 @@ export function groupsPage(view) {
     const [notes, list] = [h('ul.notes'), h('section')];
     const search = h('input', { type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name' });
     let answer = null;
-    search.oninput = () => draw();
+    // The node searches if there are more groups than one answer holds.
+    let [isLong, asked] = [false, ''];
+    const wanted = () => isLong ? search.value : '';
+    search.oninput = () => {
+        draw();
+        if (isLong) refresh();
+    };
     view.element.append(h('div.title', h('h1', 'Consumer groups')), h('div.bar', h('label.filter', search)), notes, list);
 
     function draw() {
@@ -37,12 +43,16 @@ export function groupsPage(view) {
                 group.standstillCount > 0 && tag(plural(group.standstillCount, 'partition'), 'warning') },
         ], found, {
             label: 'Groups', state, changed: draw,
-            empty: answer.groups.length ? 'No group has this in its name.' : 'There are no groups yet. A consumer '
+            empty: asked || answer.groups.length ? 'No group has this in its name.' : 'There are no groups yet. A consumer '
                 + 'with a group.id makes one.',
         }));
     }
-    view.every(10, async () => {
-        answer = await view.get('/api/v1/lag');
+    const refresh = view.every(10, async () => {
+        do {
+            asked = wanted();
+            answer = await view.get(asked ? api`/api/v1/lag?search=${asked}` : '/api/v1/lag');
+            isLong ||= answer.groupCount > answer.groups.length;
+        } while (asked !== wanted());
         draw();
     });
 }

@@ -89,11 +89,12 @@ export function overviewPage(view) {
 function summary({ overview: now, lag, sample }) {
     const online = onlineBrokers(now).length;
     const stalled = lag?.groups.filter((group) => group.standstillCount > 0).length;
+    const among = lag?.groupCount > lag?.groups.length ? ` of the first ${count(lag.groups.length)}` : '';
     return figures([
         ['Brokers online', `${online} of ${now.brokers.length}`,
             now.controllerId < 0 ? 'no controller' : `controller ${now.controllerId}`, online < now.brokers.length && 'error'],
         ['Topics', count(now.topicCount), plural(now.partitionCount, 'partition')],
-        ['Consumer groups', count(lag?.groups.length), lag && `${stalled || 'none'} stalled`, stalled > 0 && 'warning'],
+        ['Consumer groups', count(lag?.groupCount), lag && `${stalled || 'none'}${among} stalled`, stalled > 0 && 'warning'],
         ['Records in', perSecond(sample?.recordsInPerSecond), 'per second'],
         ['Records out', perSecond(sample?.recordsOutPerSecond), 'per second'],
     ]);
