@@ -58,6 +58,8 @@ public struct ShareSessions: Sendable {
         self.partitionLimit = partitionLimit
     }
 
+    public var count: Int { sessions.count }
+
     /// A number that no connection or session has had.
     public mutating func makeNumber() -> Int {
         lastNumber += 1

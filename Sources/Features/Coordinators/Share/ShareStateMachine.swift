@@ -39,6 +39,9 @@ public final class ShareStateMachine: CoordinatorMachine {
     /// What the current round has yet to write, each from an offset on; nil between rounds.
     private var round: [(key: SharePartitionKey, offset: Int64)]?
 
+    /// The number of share partitions.
+    public var count: Int { entries.count }
+
     public init(updatesPerSnapshot: Int, entryLimit: Int = .max, environment: any GroupEnvironment) {
         self.entryLimit = entryLimit
         self.updatesPerSnapshot = updatesPerSnapshot

@@ -42,6 +42,7 @@ final class NodeAssembly: @unchecked Sendable {
             SchemaService.self,
             TelemetryService.self,
             ConsumerLagReader.self,
+            LimitWatch.self,
             HistoryService.self,
             AuditTopic.self,
         ]
@@ -113,6 +114,9 @@ final class NodeAssembly: @unchecked Sendable {
         }
         lanes.host(services, beside: APITable.core)
         lanes.first.settingsChanged = { [settings] in settings.update($0, $1) }
+        lanes.first.serviceIfRunning(LimitWatch.self)?.add { [limits = settings.limits] in
+            [LimitUse(limits.count, of: limits.settings.total, "connections", setting: "max.connections")]
+        }
     }
 
     private func addLanes() throws(IOError) {

@@ -4,6 +4,7 @@ internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
 internal import Replication
+internal import Settings
 
 /// The coordinators of one kind on a lane: one for each partition of their topic that the lane owns and this
 /// broker leads.
@@ -28,6 +29,14 @@ final class CoordinatorShards<Machine: CoordinatorMachine>: @unchecked Sendable 
 
     /// The same, by the numbers of their partitions.
     var activeMachinesByPartition: [Int32: Machine] { shards.filter(\.value.isActive).mapValues(\.machine) }
+
+    /// How much of `dmq.coordinator.max.entries` the fullest coordinator uses.
+    func entryUse(_ unit: String, _ settings: SettingValues, count: (Machine) -> Int) -> LimitUse {
+        let setting = BrokerSettings.coordinatorMaximumEntries
+        return LimitUse(
+            activeMachines.map(count).max() ?? 0, of: settings[setting], "\(unit) in a partition of \(topic)",
+            setting: setting.name)
+    }
 
     /// Coordinators move with the leadership of their partitions. Changes of other topics are ignored.
     func roleChanged(_ change: RoleChange) {

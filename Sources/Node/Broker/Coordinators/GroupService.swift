@@ -52,6 +52,8 @@ final class GroupService: LaneService {
         if !deleted.isEmpty { shards.submitToAll(.forgetTopics(deleted)) }
     }
 
+    var limitUses: [LimitUse] { [shards.entryUse("groups", core.settings, count: \.groupCount)] }
+
     func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
 
     func end() { shards.end() }

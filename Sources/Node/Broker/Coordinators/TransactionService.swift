@@ -36,6 +36,8 @@ final class TransactionService: LaneService {
         for machine in shards.machines { machine.settings = settings }
     }
 
+    var limitUses: [LimitUse] { [shards.entryUse("transactional IDs", core.settings, count: \.count)] }
+
     func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
 
     func end() { shards.end() }

@@ -62,6 +62,9 @@ extension NodeMetrics {
             "dmq_connections_ended_total", .counter, "connections refused or given up, by reason",
             RefusalReason.allCases, { [("reason", "\($0)")] }
         ) { reason in status.lanes.reduce(0) { $0 + $1.counters.refused(reason) } }
+        writer.write(
+            "dmq_fetch_sessions", .gauge, "fetch sessions of consumers and followers",
+            lanes.reduce(0) { $0 + $1.fetchSessionCount })
     }
 
     func writeRequests(_ writer: inout some MetricWriter) {

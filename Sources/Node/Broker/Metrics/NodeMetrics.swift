@@ -89,6 +89,7 @@ struct LaneSample: Sendable {
     /// The memory of the tails of all lanes, so each lane reports the same value.
     let tailByteCount: Int
     let lostRecordCount: Int
+    let fetchSessionCount: Int
     let groupCount: Int
     let memberCount: Int
     let cpuSeconds: Double
@@ -106,6 +107,7 @@ struct LaneSample: Sendable {
         streamedCount = lane.core.replicas.streamedCount
         tailByteCount = lane.logLane.tailByteCount
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
+        fetchSessionCount = lane.service(FetchService.self).sessions.count
         let groups = lane.service(GroupService.self).shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }

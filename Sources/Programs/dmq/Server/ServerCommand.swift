@@ -147,6 +147,7 @@ enum ServerCommand {
                 hasGivenUp.withLock { $0 = true }
                 StopSignals.raise()
             }
+            node.watchProcessLimits { [weak http] in http?.connectionCount ?? 0 }
             try given.markDirectories()
             try node.start()
         } catch {

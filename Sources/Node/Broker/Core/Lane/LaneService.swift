@@ -56,6 +56,9 @@ protocol LaneService: AnyObject {
     /// Whether the service has lasting state for a partition of this lane, so that no move to another begins.
     func pins(_ partition: TopicPartition) -> Bool
 
+    /// The limits at which the service refuses clients. Read when the cluster's health is examined.
+    var limitUses: [LimitUse] { get }
+
     /// The node stops: answers the requests that wait, so that their connections can close.
     ///
     /// Called again when the lane ends, for requests that have arrived since. A node that stops early calls
@@ -82,6 +85,7 @@ extension LaneService {
     func roleChanged(_ change: RoleChange) {}
     func holdsRecords(of partition: TopicPartition) -> Bool { false }
     func pins(_ partition: TopicPartition) -> Bool { false }
+    var limitUses: [LimitUse] { [] }
     func end() {}
     func close() {}
     var threads: (any ServiceThreads)? { nil }

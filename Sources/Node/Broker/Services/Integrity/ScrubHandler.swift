@@ -29,7 +29,17 @@ enum ScrubHandler {
     }
 
     private static func describe(_ request: ScrubRequest, _ context: RequestContext) {
-        let own = status(of: context.broker)
+        var own = status(of: context.broker)
+        LimitWatch.warnings(of: context.broker) { lines in
+            let text = lines.joined(separator: "\n")
+            if !text.isEmpty { own.unknownTaggedFields.append(NearLimitsField.make(text: text)) }
+            respond(to: request, with: own, context)
+        }
+    }
+
+    private static func respond(
+        to request: ScrubRequest, with own: ScrubResponse.Node, _ context: RequestContext
+    ) {
         guard request.includesPeers else { return context.respond(ScrubResponse(nodes: [own])) }
         let lane = context.core.lane
         context.broker.controller.perform { host in
@@ -111,15 +121,7 @@ enum ScrubHandler {
         SetAsideHandler.describe(in: &node, core)
         let unmet = core.configuration.unmetSafeguards.joined(separator: "\n")
         if !unmet.isEmpty { node.unknownTaggedFields.append(UnmetSafeguardsField.make(text: unmet)) }
-        let limits = nearLimits(core).joined(separator: "\n")
-        if !limits.isEmpty { node.unknownTaggedFields.append(NearLimitsField.make(text: limits)) }
         return node
-    }
-
-    private static func nearLimits(_ core: LaneCore) -> [String] {
-        let partitions = PartitionLimit(
-            core.metadata, fallback: BrokerConfiguration.partitionLimit(core.settings))
-        return [partitions.warning(for: core.nodeID), core.logs.store.fileBudget.warning].compactMap(\.self)
     }
 
     private static func refuse(_ refusal: CommandRefusal, _ context: RequestContext) {

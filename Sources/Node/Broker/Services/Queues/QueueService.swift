@@ -88,7 +88,9 @@ final class QueueService: LaneService, @unchecked Sendable {
         return queue
     }
 
-    private func removeSpare() { if let spare = allQueues.first(where: \.isSpare) { remove(spare) } }
+    private func removeSpare() {
+        if let spare = queues.values.lazy.flatMap(\.values).first(where: \.isSpare) { remove(spare) }
+    }
 
     /// Ends a queue. Its state stays with the share coordinator.
     func remove(_ queue: LedQueue, _ refusal: QueueRefusal = QueueRefusal(.notLeaderOrFollower)) {
@@ -118,6 +120,21 @@ final class QueueService: LaneService, @unchecked Sendable {
     }
 
     // MARK: LaneService
+
+    var limitUses: [LimitUse] {
+        func use(_ count: Int, _ unit: String, _ setting: BrokerSetting<Int>) -> LimitUse {
+            LimitUse(count, of: broker.core.settings[setting], unit, setting: setting.name)
+        }
+        let used = usage.withLock { $0 }
+        return [
+            use(sessions.withLock { $0.count }, "share sessions", BrokerSettings.shareMaximumSessions),
+            use(used.queueCount, "share partitions", BrokerSettings.shareMaximumPartitions),
+            use(used.postponedCount, "postponed records", BrokerSettings.shareMaximumPostponed),
+            LimitUse(
+                used.postponedByteCount, of: broker.core.configuration.memory.postponedByteCount,
+                "bytes for postponed records", setting: BrokerSettings.shareMaximumPostponedBytes.name),
+        ]
+    }
 
     func settingsChanged() { for queue in allQueues { queue.updateSettings() } }
 

@@ -43,6 +43,8 @@ final class ShareCoordinatorService: LaneService {
         if !delta.deletedTopics.isEmpty { shards.submitToAll(.forgetTopics(Set(delta.deletedTopics.keys))) }
     }
 
+    var limitUses: [LimitUse] { [shards.entryUse("share partitions", core.settings, count: \.count)] }
+
     func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
 
     func end() { shards.end() }
