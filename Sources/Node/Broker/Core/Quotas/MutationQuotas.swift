@@ -53,7 +53,7 @@ final class MutationQuotas {
     /// - Returns: how long until the bucket is not overdrawn any more, in milliseconds.
     func chargePartitions(_ partitionCount: Int, of quota: Quota, now: UInt64) -> Int64 {
         let left = tokens(quota, now: now) - Double(partitionCount)
-        if buckets.count >= QuotaMeters.maximumCount { makeRoom(now: now) }
+        if buckets.count >= QuotaMeters.defaultCount { makeRoom(now: now) }
         buckets[quota.scope] = Bucket(tokens: left, moment: now)
         guard left < 0 else { return 0 }
         return Int64(min((-left / quota.perSecond * 1000).rounded(.up), Self.longestWaitMilliseconds))
@@ -74,6 +74,6 @@ final class MutationQuotas {
     private func makeRoom(now: UInt64) {
         let windows = UInt64(burstSeconds * 1e9)
         buckets = buckets.filter { $0.value.tokens < 0 || now - min($0.value.moment, now) < windows }
-        if buckets.count > QuotaMeters.maximumCount / 2 { buckets.removeAll() }
+        if buckets.count > QuotaMeters.defaultCount / 2 { buckets.removeAll() }
     }
 }

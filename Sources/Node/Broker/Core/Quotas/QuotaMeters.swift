@@ -14,9 +14,10 @@ final class QuotaMeters: Sendable {
 
     /// Clients choose their IDs and could make as many up as they like; each takes about a kilobyte here.
     /// Half of it must hold the three meters of every active client.
+    static let defaultCount = 100_000
     private let maximumCount: Int
 
-    init(windowCount: Int, windowSeconds: Int, maximumCount: Int = 100_000) {
+    init(windowCount: Int, windowSeconds: Int, maximumCount: Int = defaultCount) {
         self.maximumCount = maximumCount
         self.windowCount = windowCount
         self.windowSeconds = windowSeconds
