@@ -6,7 +6,9 @@ public import Security
 /// The access control entries of the cluster (ACLs).
 public struct AccessControlImage: Equatable, Sendable {
     /// The ACL records by ID. Includes records that a newer release wrote and this release cannot interpret.
-    private var records: [UniqueID: AccessControlEntryRecord] = [:]
+    private var records = ShardedTable<UniqueID, AccessControlEntryRecord>()
+    /// The IDs by the hash of their resource's name.
+    private var named = ShardedTable<Int, Set<UniqueID>>()
     /// The parsed entries, which the authorizer uses to decide about requests.
     public private(set) var list = AccessControlList()
 
@@ -29,23 +31,39 @@ public struct AccessControlImage: Equatable, Sendable {
 
     mutating func set(_ record: AccessControlEntryRecord) {
         remove(record.id)
-        records[record.id] = record
+        records.update(record.id) { $0 = record }
+        named.update(record.resourceName.hashValue) { if $0?.insert(record.id) == nil { $0 = [record.id] } }
         // Skip an entry with an unknown type, operation or permission: it matches no request of this release.
         if let entry = AccessControlEntry(record) { list.insert(entry) }
     }
 
     mutating func remove(_ id: UniqueID) {
-        guard let record = records.removeValue(forKey: id) else { return }
+        guard let record = records[id] else { return }
+        records.update(id) { $0 = nil }
+        named.update(record.resourceName.hashValue) { ids in
+            ids?.remove(id)
+            if ids?.isEmpty == true { ids = nil }
+        }
         if let entry = AccessControlEntry(record) { list.remove(entry) }
     }
 
     /// The entries that match `filter`, sorted by resource in a deterministic order.
     public func matching(_ filter: AccessControlFilter) -> [AccessControlEntryRecord] {
-        records.values.filter(filter.accepts).sorted { $0.order < $1.order }
+        let found = ids(namedBy: filter).map { entries($0).filter(filter.accepts) }
+        return (found ?? records.values.filter(filter.accepts)).sorted { $0.order < $1.order }
     }
 
-    /// Returns a function that equals `matching` for these filters. One scan finds the candidates of all
-    /// filters that name a resource or a principal.
+    /// Nil if the filter may select resources of any name.
+    private func ids(namedBy filter: AccessControlFilter) -> Set<UniqueID>? {
+        filter.exactName.map { named[$0.hashValue] ?? [] }
+    }
+
+    private func entries(_ ids: Set<UniqueID>) -> [AccessControlEntryRecord] {
+        ids.compactMap { records[$0] }
+    }
+
+    /// Returns a function that equals `matching` for these filters. At most one scan finds the candidates of
+    /// all filters that name a resource or a principal.
     public func matcher(for filters: [AccessControlFilter]) -> (AccessControlFilter) ->
         [AccessControlEntryRecord]
     {
@@ -60,20 +78,19 @@ public struct AccessControlImage: Equatable, Sendable {
     func candidates(for filters: [AccessControlFilter]) -> (AccessControlFilter) ->
         [AccessControlEntryRecord]?
     {
-        var byName: NameDictionary<[AccessControlEntryRecord]> = [:]
-        var byPrincipal = byName
-        for filter in filters {
-            if let name = filter.exactName { byName[name] = [] }
+        var byPrincipal: NameDictionary<[AccessControlEntryRecord]> = [:]
+        // Many users may share a resource, such as the cluster.
+        let fairCount = max(count / max(filters.count, 1), 1)
+        for filter in filters where ids(namedBy: filter)?.count ?? .max > fairCount {
             if let principal = filter.principal { byPrincipal[principal] = [] }
         }
-        for record in records.values {
-            byName[record.resourceName]?.append(record)
-            byPrincipal[record.principal]?.append(record)
+        if !byPrincipal.isEmpty {
+            for record in records.values { byPrincipal[record.principal]?.append(record) }
         }
         return { filter in
-            let named = filter.exactName.flatMap { byName[$0] }
             let owned = filter.principal.flatMap { byPrincipal[$0] }
-            return [named, owned].compactMap { $0 }.min { $0.count < $1.count }
+            guard let ids = ids(namedBy: filter), ids.count < owned?.count ?? .max else { return owned }
+            return entries(ids)
         }
     }
 
