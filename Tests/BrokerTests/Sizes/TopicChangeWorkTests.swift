@@ -26,6 +26,25 @@ import Testing
         #expect(group.hasStaleTopics)
     }
 
+    @Test("the offsets of a deleted topic go over many turns")
+    func offsets() throws {
+        let fixture = try LaneFixture()
+        _ = try fixture.listen()
+        fixture.apply(ManyTopics.records(0..<1, partitionCount: 50))
+        fixture.lead(LaneFixture.offsets(0))
+        let shard = fixture.groupShard(0)
+        fixture.settle()
+        for group in 0..<60 {
+            shard.submit(.commit(ManyTopics.commit(group: group, partitionCount: 50), GroupRequest.caller)) {
+                _ in
+            }
+        }
+        fixture.settle()
+        fixture.apply([.removeTopic(.init(topicID: ManyTopics.id(0)))])
+        shard.submit(.forgetTopics([ManyTopics.name(0)])) { _ in }
+        #expect(fixture.largestStep(to: 3_000) { 3_000 - shard.machine.committedOffsets.count } < 1_500)
+    }
+
     @Test("deleting topics costs no work of groups times topics")
     func deletion() throws {
         let fixture = try LaneFixture()

@@ -46,7 +46,7 @@ struct ConsumerGroupDraft {
         var all = group.members
         for id in removed { all[id] = nil }
         for (id, member) in changed { all[id] = member }
-        return all.values.sorted { $0.id < $1.id }
+        return all.sortedByID
     }
 
     /// Adds or updates a member's metadata and subscription, with a record if anything has changed.

@@ -147,3 +147,8 @@ struct ConsumerMember: Equatable {
             })
     }
 }
+
+extension NameDictionary<ConsumerMember> {
+    /// Sorts the keys, because each comparison of two members would copy them.
+    var sortedByID: [ConsumerMember] { keys.sorted().compactMap { self[$0] } }
+}

@@ -21,7 +21,7 @@ extension GroupMachine {
         return Described(
             groupID: id, groupState: group.state.rawValue, groupEpoch: group.epoch,
             assignmentEpoch: group.targetEpoch, assignorName: assignor ?? "",
-            members: group.members.values.sorted { $0.id < $1.id }.map { member in
+            members: group.members.sortedByID.map { member in
                 ConsumerGroupDescribeResponse.Member(
                     memberID: member.id, instanceID: member.instanceID, rackID: member.rackID,
                     memberEpoch: member.epoch, clientID: member.clientID, clientHost: member.clientHost,

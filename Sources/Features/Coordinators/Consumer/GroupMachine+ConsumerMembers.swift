@@ -149,7 +149,7 @@ extension GroupMachine {
     /// time-out. Time-outs that already run are left alone. Called after the group is loaded. Also called
     /// after a failed append, so that a member whose removal was not written times out again.
     func beginSessions(_ group: ConsumerGroup, _ now: CoordinatorMoment) {
-        for member in group.members.values.sorted(by: { $0.id < $1.id }) {
+        for member in group.members.sortedByID {
             let key = MemberKey(group: group.id, member: member.id)
             if waits[WaitKey(key: key, wait: .session)] == nil {
                 touch(key, now, timeout: member.classicSession)

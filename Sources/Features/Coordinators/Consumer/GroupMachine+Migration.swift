@@ -103,9 +103,12 @@ extension GroupMachine {
     func downgrade(
         _ group: ConsumerGroup, without gone: NameSet, _ now: CoordinatorMoment
     ) -> [GroupRecord]? {
-        let left = group.members.values.filter { !gone.contains($0.id) }.sorted { $0.id < $1.id }
-        guard settings.mayDowngrade, !left.isEmpty, left.count <= settings.maximumSize,
-            left.allSatisfy(\.isClassic), let chosen = Self.commonProtocol(left)
+        // Each departure asks, and in most groups the first member decides.
+        guard settings.mayDowngrade, group.members.values.allSatisfy({ $0.isClassic || gone.contains($0.id) })
+        else { return nil }
+        workCount += group.members.count
+        let left = group.members.sortedByID.filter { !gone.contains($0.id) }
+        guard !left.isEmpty, left.count <= settings.maximumSize, let chosen = Self.commonProtocol(left)
         else { return nil }
         let value = GroupMetadataValue(
             // The record has members but no leader. That tells a coordinator that loads the record later that

@@ -55,15 +55,23 @@ extension GroupMachine {
         workCount += groupCount
         for id in (Array(groups.keys) + consumerGroups.keys).sorted() {
             let topics = offsets.topics(of: id)
-            for name in topics.keys(among: names).sorted() {
-                for (partition, committed) in (topics[name] ?? [:]).sorted(by: { $0.key < $1.key })
-                where committed.topicID == .none || isOfDeletedTopic(name, committed) {
-                    let key = OffsetKey(group: id, topic: name, partition: partition)
-                    effects.records.append(.offset(key, nil))
+            let deleted = topics.keys(among: names).sorted()
+            // `sweep` recognizes the others by their topic IDs, a group at a time.
+            let leavesRest = effects.records.count >= Self.forgottenAtOnceCount
+            if leavesRest, !deleted.isEmpty { unswept.append(id) }
+            for name in deleted {
+                let due = (topics[name] ?? [:]).filter {
+                    $0.value.topicID == .none || !leavesRest && isOfDeletedTopic(name, $0.value)
+                }
+                for partition in due.keys.sorted() {
+                    effects.records.append(
+                        .offset(OffsetKey(group: id, topic: name, partition: partition), nil))
                 }
             }
         }
     }
+
+    private static let forgottenAtOnceCount = 500
 
     /// Whether an offset belongs to a deleted topic. Such offsets are normally removed with the topic, but
     /// they remain if their partition of `__consumer_offsets` had no leader at that time. Returns false for

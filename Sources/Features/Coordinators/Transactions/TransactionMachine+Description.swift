@@ -36,7 +36,7 @@ public struct TransactionListing: Sendable {
 
     /// The transactions that match the filter, sorted by ID.
     public func states() -> [ListTransactionsResponse.TransactionState] {
-        let wanted = entries.values.map(\.transaction).filter { transaction in
+        let wanted = entries.values.lazy.map { $0.transaction }.filter { transaction in
             if !filter.states.isEmpty && !filter.states.contains(transaction.state) { return false }
             if !filter.producerIDs.isEmpty && !filter.producerIDs.contains(transaction.producerID) {
                 return false
@@ -45,9 +45,13 @@ public struct TransactionListing: Sendable {
             return transaction.startTimestamp >= 0
                 && now.age(of: transaction.startTimestamp) > duration
         }
-        return wanted.sorted { $0.id < $1.id }.map {
+        let states = wanted.map {
             ListTransactionsResponse.TransactionState(
                 transactionalID: $0.id, producerID: $0.producerID, transactionState: $0.state.name)
         }
+        // Sorted as a ContiguousArray, which compares in place.
+        var sorted = ContiguousArray(states)
+        sorted.sort { $0.transactionalID < $1.transactionalID }
+        return Array(sorted)
     }
 }

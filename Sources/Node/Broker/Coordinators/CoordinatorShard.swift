@@ -227,6 +227,8 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
         runtime.end(.notCoordinator)
         if let armed { core.lane.cancel(armed.timer) }
         armed = nil
+        // Freeing the state takes long, and a lane may lose all its coordinators at once.
+        core.background.add { [runtime] in withExtendedLifetime(runtime) { SlicedWork.turnBudget } }
     }
 
     // MARK: Time

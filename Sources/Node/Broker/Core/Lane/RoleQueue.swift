@@ -40,7 +40,9 @@ final class RoleQueue {
         let turn = core.lane.counters.turns.value
         if turn != spent.turn { spent = (turn, 0) }
         spent.units += kind.cost
-        guard spent.units > SlicedWork.turnBudget else { return false }
+        // A small change takes effect at once, however slow the machine is.
+        let isLate = spent.units > SlicedWork.sliceBudget && isOverdue(since: core.lane.now)
+        guard spent.units > SlicedWork.turnBudget || isLate else { return false }
         if kinds.updateValue(kind, forKey: partition) != kind { lines[kind.rawValue].append(partition) }
         if !exchange(&isScheduled, with: true) { core.background.add(runSlice) }
         return true
@@ -56,12 +58,19 @@ final class RoleQueue {
 
     func end() { (kinds, waiters) = ([:], []) }
 
+    /// Creating a log can wait for the disk.
+    private func isOverdue(since start: UInt64) -> Bool {
+        core.lane.timeSource.monotonicNanoseconds() - start > SlicedWork.turnNanoseconds
+    }
+
     private func runSlice() -> Int {
+        let start = core.lane.timeSource.monotonicNanoseconds()
         var work = 0
         for kind in Kind.allCases {
             while work < SlicedWork.turnBudget, let partition = lines[kind.rawValue].removeFirst() {
                 work += kinds[partition]?.cost ?? 0
                 expedite(partition)
+                if isOverdue(since: start) { work = SlicedWork.turnBudget }
             }
         }
         if !isEmpty {

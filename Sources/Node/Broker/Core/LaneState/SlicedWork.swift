@@ -3,8 +3,9 @@ internal import Transport
 
 /// Spreads work over the turns of a lane, so that requests and heartbeats are served in between.
 ///
-/// Slices run in order, until the turn's budget is spent. Work is counted instead of timed, which keeps
-/// simulations deterministic. One unit is a record, an offset or a similar item of a few microseconds.
+/// Slices run in order, until the turn's budget is spent. Work is counted, so that tests and simulations
+/// see it divided. One unit is a record, an offset or a similar item of a few microseconds. A turn also ends
+/// by the clock, because a busy machine or a slow disk can make a unit take far longer.
 final class SlicedWork: @unchecked Sendable {
     // @unchecked: touched on its lane only.
 
@@ -16,10 +17,12 @@ final class SlicedWork: @unchecked Sendable {
     /// The work that a slice should aim for, and that is not worth handing to another thread.
     static let sliceBudget = 250
 
+    static let turnNanoseconds: UInt64 = 15_000_000
+
     private let lane: Lane
     /// Has at most one slice for each coordinator, duty and request in flight.
     private var waiting = Backlog<(slice: Slice, origin: StaticString)>()
-    private var spent = (turn: 0, units: 0)
+    private var spent = (turn: 0, units: 0, nanoseconds: UInt64(0))
     private var isScheduled = false
     private var hasEnded = false
 
@@ -62,12 +65,14 @@ final class SlicedWork: @unchecked Sendable {
 
     private func hasBudget() -> Bool {
         let turn = lane.counters.turns.value
-        if turn != spent.turn { spent = (turn, 0) }
-        return spent.units < Self.turnBudget
+        if turn != spent.turn { spent = (turn, 0, 0) }
+        return spent.units < Self.turnBudget && spent.nanoseconds < Self.turnNanoseconds
     }
 
     private func perform(_ slice: Slice) {
+        let start = lane.timeSource.monotonicNanoseconds()
         let units = slice()
+        spent.nanoseconds += lane.timeSource.monotonicNanoseconds() - start
         spent.units += max(units, 1)
     }
 
