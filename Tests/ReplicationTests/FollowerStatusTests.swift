@@ -43,6 +43,20 @@ struct FollowerStatusTests {
         #expect(status[0].lag == .zero && status[0].logEndOffset == Offset(5))
     }
 
+    @Test("an idle partition needs no ticks while a follower's broker is away")
+    func away() throws {
+        let fixture = try ReplicaFixture()
+        let leader = try lead(fixture)
+        _ = try leader.takeProgress(progress(2, 0), now: .seconds(1))
+        let epochs = fixture.manager.context.brokerEpochs
+        #expect(leader.takeInSync([1, 2], partitionEpoch: 100))
+        fixture.manager.takeBrokerEpochs(epochs.filter { $0.key != 3 })
+        fixture.manager.tick(now: .seconds(2))
+        #expect(!fixture.manager.needsTicks)
+        fixture.manager.takeBrokerEpochs(epochs)
+        #expect(fixture.manager.needsTicks)
+    }
+
     @Test("the time in which a partition had no new records is no lag")
     func quiet() throws {
         let fixture = try ReplicaFixture()

@@ -197,7 +197,7 @@ extension LeaderReplica {
 
     /// | watch | time matters, as | left when |
     /// | --- | --- | --- |
-    /// | none | all replicas are in sync and have everything | something changes |
+    /// | none | the replicas of live brokers are in sync and have everything | something changes |
     /// | new | something has changed since the last tick | the next tick |
     /// | lasting | a follower or the controller is waited for | a tick finds nothing to wait for |
     enum Watch { case none, new, lasting }
@@ -238,7 +238,10 @@ extension LeaderReplica {
         if inSync.pending != nil { return true }
         let endOffset = log.writtenEndOffset
         return followers.contains {
-            !inSync.committed.contains($0.nodeID) || !$0.hasAll(upTo: endOffset, isSynced: isSynced)
+            // Time changes nothing about a follower whose broker is away.
+            inSync.committed.contains($0.nodeID)
+                ? !$0.hasAll(upTo: endOffset, isSynced: isSynced)
+                : $0.counts || context.brokerEpochs[$0.nodeID] != nil
         }
     }
 
