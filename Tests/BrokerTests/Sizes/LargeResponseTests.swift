@@ -36,6 +36,22 @@ import Testing
         #expect(results.last?.errorCode == .unknownTopicOrPartition)
     }
 
+    @Test("the metadata of many topics")
+    func metadata() throws {
+        let node = try TestNode()
+        let records = ManyTopics.records(0..<600, partitionCount: 10)
+        node.node.lanes.performAndWait {
+            $0.applyMetadataChange(.records(records, upTo: $0.core.metadataOffset))
+        }
+        let client = try node.client()
+        var topics: [MetadataResponse.MetadataResponseTopic] = []
+        let work = try node.countLaneWork {
+            topics = try client.ask(MetadataRequest(topics: nil), version: 12).topics
+        }
+        #expect(work < 600)
+        #expect(topics.map(\.name) == (0..<600).map(ManyTopics.name).sorted())
+    }
+
     @Test("many transactions")
     func transactions() throws {
         let node = try TestNode(

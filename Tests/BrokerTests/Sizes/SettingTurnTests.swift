@@ -12,6 +12,7 @@ import Testing
         let fixture = try LaneFixture()
         _ = try fixture.listen()
         fixture.apply(ManyTopics.records(0..<150, on: 1))
+        fixture.settle()
         func set(_ value: String) {
             fixture.apply([
                 .configuration(

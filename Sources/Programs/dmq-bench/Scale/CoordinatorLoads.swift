@@ -38,7 +38,12 @@ struct OffsetLoad: ScaleLoad {
         // The other half loses its offsets with the topic.
         let request = DeleteTopicsRequest(topicNames: ["events"], timeoutMilliseconds: 60_000)
         try cluster.demand(of: 0, request, version: 5)
-        _ = try cluster.demandOfAll(ListGroupsRequest(), version: 5)
+        var logged: [DescribeLogDirsResponse.DescribeLogDirsTopic] = []
+        try cluster.wait(for: "the last tombstones") {
+            let results = try cluster.demand(of: 0, DescribeLogDirsRequest(topics: nil), version: 4).results
+            let sizes = results.flatMap(\.topics).filter { $0.name == InternalTopic.consumerOffsets.name }
+            return exchange(&logged, with: sizes) == sizes
+        }
     }
 }
 

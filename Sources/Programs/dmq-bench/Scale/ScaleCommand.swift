@@ -29,6 +29,7 @@ struct ScaleCommand {
             "CPU time is that of all nodes. Memory (anonymous), files and mappings are those of the node "
                 + "with the most, after the step. A bystander writes small records to each node.",
             "\"fail over\" kills a node, usually the active controller, which costs one election. "
+                + "That step and \"stop\" take the node out of the in-sync replicas. "
                 + "The longest turn is that of the last one or two minutes.",
         ])
 
