@@ -156,6 +156,19 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         }
     }
 
+    /// Syncs one file after the other, so that a crash can come between any two.
+    public func syncVolume(at path: String) throws(IOError) {
+        for entry in try contents(ofDirectory: path) {
+            let below = "\(path)/\(entry.name)"
+            if entry.kind == .directory {
+                try syncVolume(at: below)
+            } else {
+                try open(below, .read).sync(.full)
+            }
+        }
+        try syncDirectory(path)
+    }
+
     public func space(at path: String) throws(IOError) -> VolumeSpace {
         try disk.perform(.space, path, process, changes: false) { (_) throws(Refusal) in
             guard disk.node(path) != nil else { throw Refusal(.noSuchFile) }

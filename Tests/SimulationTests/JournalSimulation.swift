@@ -185,6 +185,7 @@ final class JournalSimulation {
     func close() {
         guard !isTroubled else { return }
         note("close")
+        for lane in lanes where seed % 2 == 1 { lane.manager.ownSyncLimit = 0 }
         for lane in lanes { lane.manager.close() }
         store.markCleanShutdown()
     }

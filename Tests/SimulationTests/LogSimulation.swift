@@ -162,6 +162,7 @@ final class LogSimulation {
             queue: queue, timeSource: clock,
             journals: Journals(options: journalOptions, makeRunner: SimulatedJobRunner.maker(queue)))
         manager = LogManager(store: store, lane: lane)
+        if seed % 5 >= 3 { manager.ownSyncLimit = 0 }
         if seed % 3 != 0 {
             let threads = SimulatedFileThreads()
             manager.fileWorker.submit = { threads.add($1, then: $2) }

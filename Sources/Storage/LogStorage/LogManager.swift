@@ -28,6 +28,9 @@ public final class LogManager: RecoveryPointKeeper {
     public private(set) var wantsCheckpoint = false
     /// Is called with each log that needs a check or a repair. Set it before the first log is added.
     public var onSuspicion: ((TopicPartition) -> Void)?
+    /// Up to this many logs are closed with syncs of their own. A `SharedSync` also waits for the files of
+    /// other programs.
+    var ownSyncLimit = 100
     /// How many of `logs` are in each directory.
     private var logCounts: [String: Int] = [:]
 
@@ -291,6 +294,32 @@ public final class LogManager: RecoveryPointKeeper {
         wantsCheckpoint = cleaner.maintain(Array(logs.values), lane: lane, worker: fileWorker)
     }
 
+    private func closeLogs(in opened: OpenedDirectory) {
+        let own = Array(logs.values.filter { $0.directory === opened.directory })
+        let shared = own.count(where: \.needsClosing) > ownSyncLimit ? SharedSync(of: opened.directory) : nil
+        func attempt(_ subject: LogField, _ step: () throws -> Void) {
+            guard opened.directory.failure == nil else { return }
+            do { try step() } catch {
+                opened.noteUnclean()
+                logger.log(.error, "log not closed cleanly", [subject, LogField("reason", "\(error)")])
+            }
+        }
+        var points: [(log: PartitionLog, point: RecoveryPoint)] = []
+        for log in own {
+            attempt(LogField("partition", log.partition)) {
+                let isNew = log.pendingCreation != nil
+                let point = try log.close(leaving: shared)
+                if !isNew { points.append((log, point)) }
+                try log.removeDeletedFiles(all: true)
+            }
+            if !log.isClosed { log.abandon() }
+        }
+        attempt(LogField("path", opened.directory.path)) {
+            try shared?.perform()
+            for (log, point) in points { note(point, of: log) }
+        }
+    }
+
     /// Closes all logs of the lane. When every lane has, `LogStore.markCleanShutdown` may be called.
     public func close() {
         // Ends all file work too.
@@ -298,24 +327,7 @@ public final class LogManager: RecoveryPointKeeper {
         // Abandon unfinished moves; the next startup restarts them.
         for move in moves.values { move.future.abandon() }
         moves.removeAll()
-        for log in logs.values {
-            guard log.directory.failure == nil else {
-                log.abandon()
-                continue
-            }
-            do {
-                let isNew = log.pendingCreation != nil
-                let point = try log.close()
-                if !isNew { note(point, of: log) }
-                try log.removeDeletedFiles(all: true)
-            } catch {
-                log.abandon()
-                store.opened(log.directory)?.noteUnclean()
-                logger.log(
-                    .error, "log not closed cleanly",
-                    [LogField("partition", log.partition), LogField("reason", error)])
-            }
-        }
+        for opened in store.directories { closeLogs(in: opened) }
         closeJournals()
         logs.removeAll()
         logCounts.removeAll()

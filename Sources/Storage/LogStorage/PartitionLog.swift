@@ -344,26 +344,36 @@ public final class PartitionLog {
 
     /// Ends the use of the log: everything appended is made durable, files are trimmed and closed. A log
     /// closed in this way opens without recovery.
-    public func close() throws(LogError) -> RecoveryPoint {
+    public func close() throws(LogError) -> RecoveryPoint { try close(leaving: nil) }
+
+    /// Whether `close` has files to write.
+    var needsClosing: Bool { pendingCreation == nil && (!isUntouched || leaderEpochs.isDirty) }
+
+    /// - Parameter shared: takes over all syncs but that of the records.
+    func close(leaving shared: SharedSync?) throws(LogError) -> RecoveryPoint {
         cancelCleaning()
         finishFileWork()
-        if pendingCreation != nil || isUntouched && !leaderEpochs.isDirty {
+        if !needsClosing {
             try checkUsable()
             endUse()
             return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
         }
         try checkChangeable()
         try drainAndSync()
-        if leaderEpochs.isDirty { try writeLeaderEpochs() }
+        if leaderEpochs.isDirty, shared == nil { try writeLeaderEpochs() }
         try directory.writing {
+            if leaderEpochs.isDirty {
+                try shared?.replace(
+                    LogLayout.path(path, LogLayout.leaderEpochCheckpoint), with: leaderEpochs.encoded())
+            }
             let active = segments.active
-            let names = try place.openDirectory()
+            let names = shared == nil ? try place.openDirectory() : nil
             try active.trim()
-            try active.file().sync(.full)
+            if shared == nil || !commit.isSegmentSynced { try active.file().sync(.full) }
             commit.noteSynced()
-            try active.sealIndexes()
-            try writeProducerSnapshot(at: logEndOffset, sync: true)
-            try names.sync()
+            try active.sealIndexes(deferring: shared.map { _ in FileSyncs() })
+            try writeProducerSnapshot(at: logEndOffset, sync: shared == nil)
+            try names?.sync()
         }
         endUse()
         return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)

@@ -223,6 +223,10 @@ public protocol FileSystem: AnyObject, Sendable {
 
     func space(at path: String) throws(IOError) -> VolumeSpace
 
+    /// Makes all files and names durable that share a file system with the directory `path`. Before Linux 5.8
+    /// this does not report failed writes, so it must not stand in for the sync of records.
+    func syncVolume(at path: String) throws(IOError)
+
     /// Has the blocks of removed files counted as free now. May wait for the disk.
     func releaseFreedSpace(at path: String)
 

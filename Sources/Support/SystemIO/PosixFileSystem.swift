@@ -142,6 +142,11 @@ public final class PosixFileSystem: FileSystem {
         return VolumeSpace(available: available, total: Int64(status.f_blocks) * unit)
     }
 
+    public func syncVolume(at path: String) throws(IOError) {
+        let directory = try Self.openDescriptor(.open, path, O_RDONLY | O_DIRECTORY)
+        _ = try SystemCall.run(.sync, path) { syncfs(directory.rawValue) }
+    }
+
     /// btrfs keeps freed blocks until its next commit, which by default is up to 30 s away.
     public func releaseFreedSpace(at path: String) {
         guard let directory = try? Self.openDescriptor(.open, path, O_RDONLY | O_DIRECTORY) else { return }

@@ -154,13 +154,15 @@ public enum LogLayout {
 
     /// Parses the name of a segment's file; nil if `name` is not one.
     public static func parse(fileName name: String) -> LogFileName? {
-        let parts = name.split(separator: ".", omittingEmptySubsequences: false)
-        guard parts.count == 2 || parts.count == 3, parts[0].utf8.count == baseOffsetDigits,
-            parts[0].utf8.allSatisfy(isDigit), let baseOffset = Int64(parts[0]),
-            baseOffset <= maximumBaseOffset, let kind = LogFileKind(rawValue: String(parts[1]))
+        // By bytes: finding the characters took a tenth of the start of a node.
+        let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+        func text(_ index: Int) -> String { String(decoding: parts[index], as: UTF8.self) }
+        guard parts.count == 2 || parts.count == 3, parts[0].count == baseOffsetDigits,
+            parts[0].allSatisfy(isDigit), let baseOffset = Int64(text(0)),
+            baseOffset <= maximumBaseOffset, let kind = LogFileKind(rawValue: text(1))
         else { return nil }
         if parts.count == 2 { return LogFileName(kind: kind, baseOffset: Offset(baseOffset)) }
-        guard let suffix = LogFileSuffix(rawValue: String(parts[2])) else { return nil }
+        guard let suffix = LogFileSuffix(rawValue: text(2)) else { return nil }
         return LogFileName(kind: kind, baseOffset: Offset(baseOffset), suffix: suffix)
     }
 

@@ -13,16 +13,26 @@ public enum AtomicFile {
         _ path: String, with bytes: [UInt8], _ fileSystem: any FileSystem
     ) throws(StateFileError) {
         do throws(IOError) {
-            let temporary = path + LogLayout.temporarySuffix
             let names = try fileSystem.openDirectory(LogLayout.parent(of: path))
-            let file = try createAnew(temporary, fileSystem)
-            if !bytes.isEmpty { try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0) }
-            try file.sync(.full)
-            try fileSystem.rename(temporary, to: path)
+            try prepare(path, with: bytes, fileSystem).sync(.full)
+            try install(path, fileSystem)
             try names.sync()
         } catch {
             throw .io(error)
         }
+    }
+
+    /// Writes the next content under a temporary name. It must be durable before `install`.
+    static func prepare(_ path: String, with bytes: [UInt8], _ fileSystem: any FileSystem) throws(IOError)
+        -> any File
+    {
+        let file = try createAnew(path + LogLayout.temporarySuffix, fileSystem)
+        if !bytes.isEmpty { try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0) }
+        return file
+    }
+
+    static func install(_ path: String, _ fileSystem: any FileSystem) throws(IOError) {
+        try fileSystem.rename(path + LogLayout.temporarySuffix, to: path)
     }
 
     /// Creates a new file at `path`, first removing any file that an unfinished write left there. The old
