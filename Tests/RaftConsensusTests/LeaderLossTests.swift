@@ -40,8 +40,46 @@ import Testing
         let summary = "median \(times[times.count / 2]) ms, longest \(times[times.count - 1]) ms"
         #expect(times[times.count - 1] < 150, "\(summary)")
         #expect(times[times.count / 2] < 60, "\(summary)")
-        // About one election in a hundred is split; the bound leaves room for the luck of the seeds.
-        #expect(splitCount * 200 <= seeds.count * 3, "\(splitCount) split votes")
+        // About one election in a thousand is split; the bound leaves room for the luck of the seeds.
+        #expect(splitCount * 100 <= seeds.count, "\(splitCount) split votes")
+    }
+
+    @Test("with round trips of 150 ms one election replaces the leader", arguments: [3, 5], [true, false])
+    func distant(voters: Int, isKilled: Bool) throws {
+        var splitCount = 0
+        let seeds = Seeds.range(debug: 40, release: 1000)
+        for seed in seeds {
+            let (simulation, leader) = try quorum(seed, voters: voters)
+            let epoch = try #require(leader.node?.promise.epoch)
+            simulation.distance = 75 * Self.millisecond
+            try simulation.run(until: simulation.now + simulation.draw(1_000 * Self.millisecond))
+            for other in simulation.replicas where !isKilled {
+                simulation.blocked.formUnion([[leader.id, other.id], [other.id, leader.id]])
+            }
+            if isKilled { simulation.kill(leader, restarts: false) }
+            func next() -> SimulatedReplica? {
+                simulation.replicas.first { $0.id != leader.id && $0.node?.hasCommittedItsEpoch == true }
+            }
+            try simulation.run(until: simulation.now + 5_000 * Self.millisecond) { next() != nil }
+            if next()?.node?.promise.epoch != epoch.next { splitCount += 1 }
+        }
+        // Among five, a pre-vote can be won without the rival, while that syncs its own vote.
+        #expect(splitCount <= (voters == 3 ? 0 : seeds.count / 20))
+    }
+
+    @Test("a voter that asks for votes and receives nothing does not keep the others from electing")
+    func deafRival() throws {
+        for seed in Seeds.range(debug: 20, release: 300) {
+            let (simulation, leader) = try quorum(seed, voters: 5)
+            let deaf = try #require(simulation.replicas.first { $0.id != leader.id })
+            simulation.distance = 75 * Self.millisecond
+            for other in simulation.replicas { simulation.blocked.insert([other.id, deaf.id]) }
+            simulation.kill(leader, restarts: false)
+            try simulation.run(until: simulation.now + 5_000 * Self.millisecond) {
+                simulation.settledLeader != nil
+            }
+            #expect(simulation.settledLeader != nil, "seed \(seed): \(simulation.summary)")
+        }
     }
 
     @Test("a leader that is silent, and refuses nothing, is replaced after the fetch time-out")

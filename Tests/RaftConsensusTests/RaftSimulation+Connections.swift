@@ -62,6 +62,6 @@ extension RaftSimulation {
         guard let sender = replica(message.sender) else { return }
         events.add(
             .requestFailed(message, life: sender.life, isRefused: isRefused),
-            at: now + draw(Self.noticeTime))
+            at: now + distance + draw(Self.noticeTime))
     }
 }

@@ -63,6 +63,8 @@ final class RaftSimulation {
     var lossPercent: UInt64 = 0
     var duplicatePercent: UInt64 = 0
     var maximumDelay: Int64 = 5 * RaftSimulation.millisecond
+    /// Added to the delay of each message.
+    var distance: Int64 = 0
     var proposals = 0
     /// A promise that was reported to be kept and was not found again.
     var forgotten: Violation?
@@ -387,7 +389,7 @@ final class RaftSimulation {
         for _ in 0..<copies {
             var delay = draw(maximumDelay)
             if hasFaults, generator.next() % lateness == 0 { delay *= 60 }
-            events.add(.deliver(message), at: now + delay)
+            events.add(.deliver(message), at: now + distance + delay)
         }
     }
 

@@ -49,8 +49,7 @@ public struct RaftConfiguration: Hashable, Sendable {
     public static let maximumBackoffFactor = 8
 
     /// When the leader's process has ended, the voters start their pre-votes one after another, this far
-    /// apart. The interval is long enough for one voter's request to reach the others, which avoids a split
-    /// vote.
+    /// apart. On a local network, one voter's request reaches the others within that time.
     var turnAfterLoss: Duration { electionBackoff / 5 }
 
     /// A leader resigns if no majority of the voters has fetched for this time.

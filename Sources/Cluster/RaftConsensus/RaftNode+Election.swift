@@ -25,7 +25,12 @@ extension RaftNode {
         let isUpToDate =
             isComplete(request.logEnd) && !isObsolete(request.logEnd, in: request.epoch)
             || ignores(.upToDateCandidate)
-        if request.isPreVote { return reply(&self, granted: isUpToDate && wouldVote) }
+        if request.isPreVote {
+            let grants = isUpToDate && wouldVote
+            reply(&self, granted: grants)
+            if grants { giveWay(to: request) }
+            return
+        }
         let grants = isUpToDate && canVote(for: request.candidate)
         if grants {
             var kept = promise
@@ -36,6 +41,24 @@ extension RaftNode {
         }
         reply(&self, granted: grants)
     }
+
+    /// Ends or postpones this node's pre-vote for a rival with a longer log, or an equal log and a lower ID.
+    /// Over a distance their requests cross, so both would win their pre-votes and then split the vote.
+    private mutating func giveWay(to rival: VoteRequest) {
+        guard rival.logEnd != log.end || rival.candidate.id < replica.id, promise.leaderID != nil,
+            givenWayCount < Self.maximumGivenWayCount
+        else { return }
+        givenWayCount += 1
+        let delay = withBackoff(configuration.electionTimeout)
+        if role == .prospective {
+            loseProspects(after: delay)
+        } else {
+            electionDeadline = max(electionDeadline, now + delay)
+        }
+    }
+
+    /// A rival's first pre-vote may time out while it connects. One that receives nothing asks forever.
+    private static let maximumGivenWayCount = 2
 
     /// Whether this node would grant a pre-vote: not while it is the leader or in contact with the leader.
     private var wouldVote: Bool {
@@ -96,12 +119,12 @@ extension RaftNode {
 
     /// Handles a pre-vote that was lost or has timed out. The node follows its previous leader again, or has
     /// no leader if there was none. It starts another pre-vote at its next election time-out.
-    mutating func loseProspects() {
+    mutating func loseProspects(after delay: Duration? = nil) {
         if let leader = promise.leaderID, leader != replica.id {
-            becomeFollower(of: leader, epoch: promise.epoch, after: preVoteBackoff())
+            becomeFollower(of: leader, epoch: promise.epoch, after: delay ?? preVoteBackoff())
             doubtsLeader = true
         } else {
-            becomeUnattached()
+            becomeUnattached(after: delay)
         }
     }
 

@@ -17,6 +17,7 @@
         hasher.combine(hasHeardFromLeader)
         hasher.combine(doubtsLeader)
         hasher.combine(leaderLoss)
+        hasher.combine(givenWayCount)
         hasher.combine(committedElsewhere)
         hasher.combine(lostLogEnd)
         hasher.combine(download)

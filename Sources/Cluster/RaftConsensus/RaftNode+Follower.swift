@@ -120,6 +120,7 @@ extension RaftNode {
         hasHeardFromLeader = true
         doubtsLeader = false
         leaderLoss = nil
+        givenWayCount = 0
         electionDeadline = now + fetchDeadline()
     }
 

@@ -42,6 +42,8 @@ public struct RaftNode: Sendable {
     var doubtsLeader = false
     /// Set while the leader of this epoch refuses connections; nil again when it answers.
     var leaderLoss: LeaderLoss?
+    /// How often this node has given way to a rival since it lost the leader of this epoch.
+    var givenWayCount = 0
     /// The highest offset that other nodes have shown to be committed while voters had no directory IDs.
     var committedElsewhere: RaftOffset = 0
     /// When the election or fetch time-out of the current role expires. Not used by leaders.
@@ -283,6 +285,7 @@ public struct RaftNode: Sendable {
             electionBackoff.noteEpoch(
                 now: now, endOffset: log.endOffset, fetchTimeout: configuration.fetchTimeout)
             leaderLoss = nil
+            givenWayCount = 0
         }
         promise = new
         effects.persist(new)
