@@ -84,8 +84,11 @@ struct TLSTests {
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, security: try keys.security(), delegate: delegate)
         var expected: [[UInt8]] = []
+        // The period is a prime, so that bytes in the place of another TLS record differ.
+        var pattern = Array(UInt8(0)..<251)
+        while pattern.count < 400_000 { pattern += pattern }
         for number in 0..<300 {
-            let body = (0..<(number * number * 4)).map { UInt8(truncatingIfNeeded: $0 &* (number + 1)) }
+            let body = Array(pattern[number..<number + number * number * 4])
             expected.append(body)
             #expect(channel.send(payload(body)))
             if number % 50 == 0 { server.turn() }
