@@ -341,7 +341,11 @@ let package = Package(
         tests("SecurityTests", ["Base", "TextFormats", "SystemIO", "Security"]),
         tests("KafkaProtocolTests", ["Base", "RecordFormat", "KafkaProtocol", "ProtocolSchema"]),
         tests(
-            "TransportTests", ["Base", "SystemIO", "Transport", "SimulationKit", "CAllocationCounter"]),
+            "TransportTests",
+            [
+                "Base", "SystemIO", "KafkaProtocol", "Transport", "NodeLinks", "SimulationKit",
+                "CAllocationCounter",
+            ]),
         tests(
             "ClusterMetadataTests",
             ["Base", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "ClusterMetadata"]),

@@ -258,7 +258,10 @@ let moduleRules: [ModuleRule] = [
         system: testing),
     ModuleRule(
         "TransportTests", level: testLevel,
-        ["Base", "SystemIO", "Transport", "SimulationKit", "CAllocationCounter"],
+        [
+            "Base", "SystemIO", "KafkaProtocol", "Transport", "NodeLinks", "SimulationKit",
+            "CAllocationCounter",
+        ],
         system: testing + ["Synchronization"]),
     ModuleRule(
         "CoordinatorsTests", level: testLevel,

@@ -24,7 +24,8 @@ open class Exchange: TimerHandler {
     public internal(set) var correlationID: Int32 = 0
     public internal(set) var version: Int16 = 0
     var timer: TimerID?
-    var lastProgress: UInt64?
+    /// Progress moves it, and the timer follows when it fires.
+    var deadline: UInt64 = 0
     weak var connection: NodeLink?
 
     public init(
@@ -58,6 +59,30 @@ open class Exchange: TimerHandler {
     public final func failToDecode(_ reason: any Error, from node: String) {
         let error = LinkError.malformed(node: node, api: api, reason: "\(reason)")
         fail(connection?.noting(error, of: api) ?? error)
+    }
+
+    /// The encoded request without its length prefix, with the spliced record bytes in their places.
+    final func payload(of writer: MessageWriter, _ lane: Lane) -> OutboundPayload {
+        var payload = OutboundPayload()
+        var position = MessageWriter.lengthPrefixByteCount
+        func append(to end: Int) {
+            if end == position { return }
+            let room = lane.outboundRoom(byteCount: end - position)
+            room.buffer.copy(writer.span.extracting(position..<end), to: room.range.lowerBound)
+            payload.append(room)
+            position = end
+        }
+        for splice in writer.splices {
+            append(to: splice.position)
+            if let piece = piece(splice.token) { payload.append(piece) }
+        }
+        append(to: writer.span.byteCount)
+        return payload
+    }
+
+    final func startTimer(on lane: Lane) {
+        deadline = lane.moment(afterMilliseconds: milliseconds)
+        timer = lane.schedule(at: deadline, self)
     }
 
     /// Fires when the request times out.

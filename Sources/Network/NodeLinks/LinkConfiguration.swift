@@ -8,7 +8,8 @@ public struct LinkConfiguration: Sendable {
     public var clientID: String
     /// Responses to mirrors have their own share of memory.
     public var isForMirror = false
-    /// Time-out of a connection attempt, ApiVersions included.
+    /// Time-out of each step of a connection attempt: connecting, ApiVersions, and each request of a login.
+    /// With `hasFixedTimeOuts`, of all steps together.
     public var connectMilliseconds: Int64 = 10_000
     /// Time-out of ApiVersions, the first request of every connection.
     public var requestMilliseconds: Int64 = 30_000

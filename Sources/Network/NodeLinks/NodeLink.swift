@@ -41,6 +41,8 @@ public final class NodeLink: RPCChannelDelegate {
     private var backoff: Backoff
     private var random: SeededGenerator
     private var openTimer: TimerID?
+    /// When the latest part of an incomplete frame arrived, on a connection with pushes.
+    private var lastPartTime: UInt64?
     private var throttle = ThrottleTime()
     /// Counts connection attempts: callbacks of an earlier attempt are ignored.
     private(set) var attempt = 0
@@ -143,7 +145,7 @@ public final class NodeLink: RPCChannelDelegate {
             return exchange.fail(
                 .malformed(node: name, api: exchange.api, reason: "too many requests wait"))
         }
-        exchange.timer = lane.schedule(at: lane.moment(afterMilliseconds: exchange.milliseconds), exchange)
+        exchange.startTimer(on: lane)
         // Waiting requests go first. The completion of a request without a response (acks=0) may send the
         // next one while `sendWaiting` still works.
         if state == .ready && waiting.isEmpty && !isThrottled && !isRenewingSession {
@@ -165,8 +167,9 @@ public final class NodeLink: RPCChannelDelegate {
 
     /// Sends a request of the connection's own before all that wait.
     func putFirst(_ exchange: Exchange, version: Int16) {
+        if state == .opening, !configuration.hasFixedTimeOuts { startOpenTimer() }
         exchange.connection = self
-        exchange.timer = lane.schedule(at: lane.moment(afterMilliseconds: exchange.milliseconds), exchange)
+        exchange.startTimer(on: lane)
         put(exchange, version: version)
     }
 
@@ -183,34 +186,13 @@ public final class NodeLink: RPCChannelDelegate {
                 $0.fail(self.noting(.malformed(node: self.name, api: $0.api, reason: "\(error)"), of: $0.api))
             }
         }
-        let payload = Self.payload(of: writer, exchange, lane)
+        let payload = exchange.payload(of: writer, lane)
         if exchange.sent == nil {
             exchange.state = .inFlight
             inFlight.append(exchange)
         }
         if !channel.send(payload) { return drop("the connection has ended") }
         if let sent = exchange.sent { finish(exchange) { _ in sent() } }
-    }
-
-    /// The encoded request without its length prefix, with the spliced record bytes in their places.
-    private static func payload(
-        of writer: MessageWriter, _ exchange: Exchange, _ lane: Lane
-    ) -> OutboundPayload {
-        var payload = OutboundPayload()
-        var position = MessageWriter.lengthPrefixByteCount
-        func append(to end: Int) {
-            if end == position { return }
-            let room = lane.outboundRoom(byteCount: end - position)
-            room.buffer.copy(writer.span.extracting(position..<end), to: room.range.lowerBound)
-            payload.append(room)
-            position = end
-        }
-        for splice in writer.splices {
-            append(to: splice.position)
-            if let piece = exchange.piece(splice.token) { payload.append(piece) }
-        }
-        append(to: writer.span.byteCount)
-        return payload
     }
 
     private func finish(_ exchange: Exchange, _ tell: (Exchange) -> Void) {
@@ -223,11 +205,15 @@ public final class NodeLink: RPCChannelDelegate {
 
     /// Fails an exchange that has timed out, unless its response or an earlier one is still arriving.
     func timeOut(_ exchange: Exchange) {
-        if !configuration.hasFixedTimeOuts || exchange.api == .fetch,
-            let end = exchange.lastProgress?.adding(milliseconds: exchange.milliseconds), end > lane.now
-        {
-            exchange.timer = lane.schedule(at: end, exchange)
-            return
+        if !configuration.hasFixedTimeOuts || exchange.api == .fetch {
+            // This side has stopped reading, so the silence is not the node's.
+            if exchange.state == .inFlight, channel?.awaitsMemory == true {
+                return exchange.startTimer(on: lane)
+            }
+            if exchange.deadline > lane.now {
+                exchange.timer = lane.schedule(at: exchange.deadline, exchange)
+                return
+            }
         }
         let error = LinkError.timedOut(node: name, api: exchange.api, milliseconds: exchange.milliseconds)
         let wasInFlight = exchange.state == .inFlight
@@ -243,10 +229,8 @@ public final class NodeLink: RPCChannelDelegate {
         state = .opening
         attempt += 1
         let attempt = self.attempt
-        openTimer = lane.schedule(afterMilliseconds: configuration.connectMilliseconds) { [weak self] in
-            guard let self, self.attempt == attempt else { return }
-            drop("no connection within \(configuration.connectMilliseconds) ms")
-        }
+        lastPartTime = nil
+        startOpenTimer()
         if let next = addresses.popLast() { return connect(to: next) }
         resolver.resolve(address, lane) { [weak self] result in
             guard let self, state == .opening, self.attempt == attempt else { return }
@@ -343,6 +327,7 @@ public final class NodeLink: RPCChannelDelegate {
     /// Matches a response to its request.
     public func channel(_ channel: RPCChannel, received frame: BufferSlice) {
         guard channel === self.channel else { return }
+        discountTimeWithinFrame()
         let correlationID = try? ResponseHeader.correlationID(of: frame.bytes)
         if correlationID == Self.pushID, let pushed { return pushed(frame) }
         guard let index = inFlight.firstIndex(where: { $0.correlationID == correlationID })
@@ -357,10 +342,22 @@ public final class NodeLink: RPCChannelDelegate {
     public func channelReceivedPart(_ channel: RPCChannel) {
         guard channel === self.channel else { return }
         receivedPart?()
+        if pushed != nil {
+            discountTimeWithinFrame()
+            lastPartTime = lane.now
+            return
+        }
         for exchange in inFlight {
-            exchange.lastProgress = lane.now
+            exchange.deadline = lane.moment(afterMilliseconds: exchange.milliseconds)
             exchange.noteProgress()
         }
+    }
+
+    /// A push delays the responses behind it, but does not show that they will come. So their time-outs stand
+    /// still while it arrives, and do not begin again.
+    private func discountTimeWithinFrame() {
+        guard let since = lastPartTime.take() else { return }
+        for exchange in inFlight { exchange.deadline = exchange.deadline.addingSaturated(lane.now - since) }
     }
 
     /// The connection was closed, or could not be established.
@@ -457,6 +454,15 @@ public final class NodeLink: RPCChannelDelegate {
         let error = refusal ?? .unreachable(attempts: ["\(name): \(reason)"])
         while let exchange = failed.removeFirst() {
             finish(exchange) { $0.fail(error, connecting: failure) }
+        }
+    }
+
+    private func startOpenTimer() {
+        cancelOpenTimer()
+        let attempt = self.attempt
+        openTimer = lane.schedule(afterMilliseconds: configuration.connectMilliseconds) { [weak self] in
+            guard let self, self.attempt == attempt else { return }
+            drop("no connection within \(configuration.connectMilliseconds) ms")
         }
     }
 

@@ -92,6 +92,7 @@ extension Connection {
         guard phase == .open, !isHeldBack else { return }
         frames.beginFrame(byteCount: byteCount, in: buffer)
         noteResumable()
+        owner?.frameAdvanced()
     }
 
     private func refuseLength(_ length: Int32) {

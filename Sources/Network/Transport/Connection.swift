@@ -12,7 +12,7 @@ protocol ConnectionOwner: AnyObject {
     /// outgoing one after it was established.
     func connectionOpened(_ connection: Connection)
     func frameArrived(_ frame: BufferSlice, _ connection: Connection)
-    /// Called when bytes have arrived that leave a frame incomplete.
+    /// Called when bytes have arrived that leave a frame incomplete, and when a wait for memory ends.
     func frameAdvanced()
     /// Offers a connection that speaks HTTP to the node's HTTP server. Returns true if the server took it.
     func adoptHTTP(_ connection: Connection) -> Bool
@@ -170,7 +170,6 @@ public final class Connection: @unchecked Sendable {
         guard phase == .open, responses.count == 1, outQueue.isEmpty, frames.isEmpty, !isReceiving,
             pause == nil, !isDraining, let socket
         else { return nil }
-        releaseReceiveBuffer()
         let moved = MovedConnection(
             socket: socket, security: security, session: session, decoder: frames.decoder,
             context: context.take(), peerKind: peerKind)

@@ -12,8 +12,8 @@ struct FrameDecoder {
         case needsBytes
         /// The body of a complete frame is at `range`. The next frame follows it.
         case frame(range: Range<Int>)
-        /// A frame body of `byteCount` bytes begins at `position`, but has not been received completely.
-        case partial(position: Int, byteCount: Int)
+        /// A frame body of `byteCount` bytes has begun, but has not been received completely.
+        case partial(byteCount: Int)
         /// The length prefix is negative or exceeds the maximum frame size.
         case badLength(Int32)
     }
@@ -58,7 +58,7 @@ struct FrameDecoder {
             frameByteCount = nil
             return .frame(range: start..<position)
         }
-        return .partial(position: position, byteCount: byteCount)
+        return .partial(byteCount: byteCount)
     }
 
     /// Tells the decoder that the caller has received the rest of a frame that `next` returned as `partial`.

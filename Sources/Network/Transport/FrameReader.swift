@@ -87,7 +87,7 @@ struct FrameReader: ~Copyable {
         case .frame(let range):
             lastFrameByteCount = range.count
             return .frame(BufferSlice(slice.buffer, range))
-        case .partial(_, let byteCount): return .needsMemory(byteCount: byteCount)
+        case .partial(let byteCount): return .needsMemory(byteCount: byteCount)
         }
     }
 

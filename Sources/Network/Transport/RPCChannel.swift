@@ -9,7 +9,7 @@ public protocol RPCChannelDelegate: AnyObject {
     /// Delivers a complete frame, without its length prefix. Kafka responds in the order of the requests.
     func channel(_ channel: RPCChannel, received frame: BufferSlice)
 
-    /// Called when bytes have arrived that leave a frame incomplete.
+    /// Called when bytes have arrived that leave a frame incomplete, and when a wait for memory ends.
     func channelReceivedPart(_ channel: RPCChannel)
 
     /// Called once, when the connection has closed or could not be established.
@@ -71,6 +71,9 @@ public final class RPCChannel: ConnectionOwner {
 
     /// The unsent bytes in memory. `send` has no limit, so callers that send continuously must check this.
     public var pendingByteCount: Int { connection?.outQueue.memoryByteCount ?? 0 }
+
+    /// Whether a frame has begun to arrive, and is not read until there is memory for it.
+    public var awaitsMemory: Bool { connection?.isStarving ?? false }
 
     /// Queues a frame, which is sent at the end of the lane's turn or once the connection is established.
     /// - Returns: false if the channel is closed.
