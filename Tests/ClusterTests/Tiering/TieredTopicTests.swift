@@ -52,6 +52,30 @@ import Testing
         }
     }
 
+    @Test("retention waits while a change of the broker's settings has not reached all logs")
+    func outdatedSettings() throws {
+        try withCluster(seed: 1) { cluster in
+            try fill(cluster)
+            let node = try #require(cluster.simulation.machine(try cluster.image(topic).leader).node)
+            // More topics than one turn updates.
+            let others = CreateTopicsRequest(
+                topics: (0..<95).map { .init(name: "other-\($0)", numPartitions: 1, replicationFactor: 1) },
+                timeoutMilliseconds: 1000)
+            _ = try cluster.ask(others, version: 5, of: node.id)
+            let lane = node.lanes.owner(of: TopicPartition(topic: topic, partition: 0))
+            try cluster.wait("the topics") { lane.core.metadata.topics["other-94"] != nil }
+            // The second turn never comes.
+            node.process.run {
+                lane.core.background.end()
+                lane.roles.settingsChanged()
+            }
+            try #require(lane.roles.hasOutdatedSettings)
+            #expect(try cluster.alter(topic, ["retention.ms": "1"]) == .none)
+            cluster.simulation.run(milliseconds: 300)
+            #expect(try cluster.offsets(topic, -2) == [0])
+        }
+    }
+
     private func outage(_ cluster: TieredCluster) throws {
         cluster.store.isDown = true
         #expect(try cluster.produce(topic, timestamp: 400).logStartOffset == Offset(3))

@@ -74,7 +74,6 @@ final class TieredLeader {
             isAdvanceDue = false
             guard let log, let topic = core.metadata.topics[topicID] else { return }
             let values = core.topicSettings(topic)
-            policy.retention = log.configuration.retention
             policy.graceMilliseconds = log.configuration.fileDeleteDelayMilliseconds
             policy.uploads = !values[TopicSettings.remoteCopyDisable]
             policy.isRestoring = !values[TopicSettings.remoteRestoreFolder].isEmpty
@@ -122,6 +121,8 @@ final class TieredLeader {
 
     private func advance() {
         guard !isAdvanceDue, let log, log.directory.failure == nil else { return }
+        // A longer retention may be confirmed, and not have reached the log yet.
+        policy.retention = service.hasOutdatedSettings ? RetentionLimits() : log.configuration.retention
         let steps = machine.takeSteps(
             CommittedLog(partition, core.metadata)?.manifest, log.tail(core.coldReads.access), policy,
             now: Timestamp(core.lane.timeSource.wallClockMilliseconds()),

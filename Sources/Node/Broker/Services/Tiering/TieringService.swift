@@ -57,6 +57,7 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
     }
 
     var threads: (any ServiceThreads)? { storage }
+    var hasOutdatedSettings: Bool { broker.roles.hasOutdatedSettings }
 
     func begin() {
         settingsChanged()
