@@ -12,16 +12,17 @@ import Testing
         Transfer(ConnectionPool(try options().settings), clock: clock)
     }
 
-    @Test("an upload goes on with a tenth of 500 KB/s, but not with a trickle", arguments: [50_000, 100])
+    @Test("an upload goes on with 10 KB/s, but not with a trickle", arguments: [10_000, 100])
     func slowUpload(bytesPerSecond: Int) throws {
         let transfer = try makeTransfer()
         transfer.upload = PartReader([.bytes([UInt8](repeating: 0, count: 1 << 20))])
         transfer.extendDeadline()
-        for _ in 0..<20 where transfer.shouldContinue() {
-            transfer.sendContent(atMost: bytesPerSecond) { _ in }
+        transfer.sendContent(atMost: 256 << 10) { _ in }
+        for second in 0..<20 where transfer.shouldContinue() {
+            transfer.noteSent(totalByteCount: Int64(second * bytesPerSecond))
             clock.advance(milliseconds: 1000)
         }
-        #expect((transfer.failure == nil) == (bytesPerSecond == 50_000))
+        #expect((transfer.failure == nil) == (bytesPerSecond == 10_000))
     }
 
     @Test("a scan gets whole pieces, and continues after the last one when a response breaks off")

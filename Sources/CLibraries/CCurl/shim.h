@@ -44,6 +44,7 @@ enum {
     CURLOPT_WRITEFUNCTION = 20011,
     CURLOPT_READFUNCTION = 20012,
     CURLOPT_HEADERFUNCTION = 20079,
+    CURLOPT_SOCKOPTFUNCTION = 20148,
     CURLOPT_XFERINFOFUNCTION = 20219,
     CURLOPT_INFILESIZE_LARGE = 30115,
     CURLINFO_RESPONSE_CODE = 0x200002,
@@ -119,6 +120,16 @@ static inline void *dmq_web_open(void) { return dmq_curl()->make(); }
 
 static inline void dmq_web_close(void *handle) { dmq_curl()->end(handle); }
 
+// Keeps the kernel from taking megabytes of an upload at once, which would then seem to stand still while
+// they are sent. Bytes that are on their way do not count, so a distant server stays fast.
+static inline int dmq_web_limit_unsent(void *context, int descriptor, int purpose) {
+    extern int setsockopt(int, int, int, const void *, socklen_t);
+    // IPPROTO_TCP and TCP_NOTSENT_LOWAT.
+    const int tcp = 6, unsent_limit = 25, byte_count = 64 << 10;
+    setsockopt(descriptor, tcp, unsent_limit, &byte_count, sizeof byte_count);
+    return 0;
+}
+
 // The callbacks and limits of a request, and its result.
 struct dmq_web_transfer {
     void *context;
@@ -165,6 +176,7 @@ static inline CURLcode dmq_web_ask(
     DMQ_SET(CURLOPT_HTTPHEADER, headers);
     DMQ_SET(CURLOPT_USERAGENT, "dmq");
     DMQ_SET(CURLOPT_NOSIGNAL, 1L);
+    DMQ_SET(CURLOPT_SOCKOPTFUNCTION, dmq_web_limit_unsent);
     DMQ_SET(CURLOPT_CONNECTTIMEOUT_MS, transfer->connect_milliseconds);
     DMQ_SET(CURLOPT_TIMEOUT_MS, transfer->total_milliseconds);
     DMQ_SET(CURLOPT_HEADERFUNCTION, transfer->receive_header);

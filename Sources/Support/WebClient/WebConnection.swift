@@ -5,6 +5,8 @@ public protocol WebStream: AnyObject {
     /// Passes up to `byteCount` bytes of an upload to `send`, none at its end. Without that call the request
     /// fails.
     func sendContent(atMost byteCount: Int, _ send: (RawSpan) -> Void)
+    /// Reports how much of the upload the socket has taken so far, before each `shouldContinue`.
+    func noteSent(totalByteCount: Int64)
     /// The status line or a header, without its line end.
     func receiveHeader(_ line: String)
     /// - Returns: false to end the request.
@@ -92,7 +94,11 @@ private func transferWithCallbacks() -> dmq_web_transfer {
         let buffer = UnsafeRawBufferPointer(start: start, count: count)
         return receiver.receiveBody(RawSpan(_unsafeBytes: buffer)) ? count : 0
     }
-    transfer.must_end = { context, _, _, _, _ in stream(of: context)?.shouldContinue() == true ? 0 : 1 }
+    transfer.must_end = { context, _, _, _, sentCount in
+        guard let receiver = stream(of: context) else { return 1 }
+        receiver.noteSent(totalByteCount: sentCount)
+        return receiver.shouldContinue() ? 0 : 1
+    }
     return transfer
 }
 
@@ -102,6 +108,7 @@ final class CollectedBody: WebStream {
     private(set) var isTooLarge = false
 
     func sendContent(atMost byteCount: Int, _ send: (RawSpan) -> Void) {}
+    func noteSent(totalByteCount: Int64) {}
     func receiveHeader(_ line: String) {}
     func shouldContinue() -> Bool { true }
 

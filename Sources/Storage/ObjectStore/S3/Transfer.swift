@@ -69,6 +69,7 @@ final class Transfer: WebStream {
     private let clock: any TimeSource
     private var deadline = UInt64.max
     private var byteCountSinceExtension = 0
+    private var sentByteCount: Int64 = 0
 
     /// Enough for a page of 1,000 keys of the greatest length, and for any error.
     static let documentByteCount = 8 << 20
@@ -99,12 +100,17 @@ final class Transfer: WebStream {
             let start = clock.monotonicNanoseconds()
             if pace?(piece.byteCount) == false { throw StoreActivity.cancellation }
             deadline = deadline.addingSaturated(clock.monotonicNanoseconds() - start)
-            countProgress(piece.byteCount)
             pool.activity.countBytes(sent: Int64(piece.byteCount))
             send(piece.bytes)
         } catch {
             failure = error
         }
+    }
+
+    func noteSent(totalByteCount: Int64) {
+        guard totalByteCount > sentByteCount else { return }
+        countProgress(Int(totalByteCount - sentByteCount))
+        sentByteCount = totalByteCount
     }
 
     func receiveHeader(_ line: String) {
