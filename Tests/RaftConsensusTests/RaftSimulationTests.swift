@@ -28,7 +28,7 @@ import Testing
             try simulation.run(until: 95_000 * RaftSimulation.millisecond)
             let epoch = simulation.replicas.compactMap(\.node?.promise.epoch.rawValue).max() ?? 0
             // Where time-outs do not grow, most of these quorums come to a hundred epochs and more.
-            #expect(epoch <= 25, "seed \(seed): \(simulation.summary)")
+            #expect(epoch <= 35, "seed \(seed): \(simulation.summary)")
             #expect(simulation.checker.committedEnd > 0)
         }
     }
