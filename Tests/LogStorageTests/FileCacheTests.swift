@@ -154,6 +154,83 @@ struct FileCacheTests {
         }
     }
 
+    /// A log with four open segments, which something repairs.
+    private func repairableLog() throws -> PartitionLog {
+        node.manager.onSuspicion = { _ in }
+        let log = try node.create(0)
+        try write(to: [log, log, log], rolls: true)
+        try write(to: [log])
+        return log
+    }
+
+    @Test("a reader closes nothing while the folder is restored")
+    func restoring() throws {
+        let log = try repairableLog()
+        log.integrity.isRestoringFolder = true
+        #expect(try values(of: log).count == 4)
+        #expect(budget.usedCount == 4)
+    }
+
+    @Test("the last descriptor of a removed file stays open for the repair", arguments: 0...3)
+    func removedFile(occasion: Int) throws {
+        let log = try repairableLog()
+        let segment = log.segments[occasion == 3 ? 3 : 0]
+        try SegmentSwap.removeIfPresent(segment.filePath, log.place.fileSystem)
+        switch occasion {
+        case 0: log.closeSealedSegments { _ in true }
+        case 1: log.releaseUnusedFiles()
+        case 2: _ = try values(of: log)
+        default: while log.closeActiveSegment(startsSyncs: true) { node.settle() }
+        }
+        #expect(log.firstSuspectOffset == segment.baseOffset)
+        #expect(try values(of: log).count == 4)
+    }
+
+    @Test("closing looks only at open segments")
+    func openOnly() throws {
+        let log = try repairableLog()
+        log.closeSealedSegments { $0.baseOffset > .zero }
+        var seen: [Offset] = []
+        log.closeSealedSegments {
+            seen.append($0.baseOffset)
+            return true
+        }
+        #expect(seen == [.zero])
+    }
+
+    @Test("a lane makes room among its own files while another disk holds the whole budget")
+    func hangingNeighbor() throws {
+        try fill(logCount: 4)
+        budget.add(Self.limit)
+        for _ in 0..<4 { node.settle() }
+        try write(to: [try node.create(4)])
+    }
+
+    @Test("a search by time is refused if it may not open the indexes")
+    func refusedTimestamps() throws {
+        let log = try repairableLog()
+        let access = DiskAccess.memoryOnly(now: 1)
+        log.segments[0].releaseFiles()
+        log.segments[0].knownLargestTimestamp = nil
+        log.segments[0].cache.trust(.files, access)
+        budget.add(Self.limit)
+        #expect(throws: LogError.self) { try log.requireTimestamps(access) }
+        #expect(budget.refusalCount == 1)
+    }
+
+    @Test("connections shrink the budget as segments are closed, down to a floor")
+    func connections() {
+        let budget = FileBudget(limit: 15_000, descriptorLimit: 20_000)
+        budget.add(11_250)
+        budget.noteConnections(15_000)
+        #expect(budget.excess(over: .closing) == 9_375 && !budget.exceeds(.reads))
+        budget.add(-11_000)
+        for (count, limit) in [(15_000, 2_500), (20_000, 1_250), (2_500, 15_000), (0, 15_000)] {
+            budget.noteConnections(count)
+            #expect(budget.limit == limit)
+        }
+    }
+
     @Test("logs that are closed at any time keep their records", arguments: 1...6)
     func anyOrder(seed: Int) throws {
         var generator = SeededGenerator(seed: UInt64(seed))

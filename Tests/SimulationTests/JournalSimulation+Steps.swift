@@ -75,6 +75,7 @@ extension JournalSimulation {
             }
         } catch {
             if log.directory.failure == nil { model.removeRecords(from: log.logEndOffset.rawValue) }
+            if case .tooManyOpenFiles = error { return note("no file left") }
             throw error
         }
         if durably { model.requestedOffset = end }

@@ -275,6 +275,7 @@ final class JournalSimulation {
         census.note(fileSystem, "file system")
         var configuration = LogStoreConfiguration(directoryPaths: Self.directoryPaths)
         configuration.recycleByteCount = recycleByteCount
+        if seed % 5 == 4 { configuration.openSegmentLimit = 12 }
         store = try LogStore(
             configuration, fileSystem: fileSystem, timeSource: disk.clock,
             logger: Logger(component: "test", minimumLevel: .info, sink: sink), newID: { newID() })
@@ -354,6 +355,7 @@ final class JournalSimulation {
     private var journalPaths: [String] { disk.allPaths.filter { $0.contains("dmq-journal") } }
 
     private func countStatistics() {
+        count("evictions", store?.fileBudget.evictionCount ?? 0)
         for (_, statistics) in lanes.flatMap(\.manager.lane.journalStatistics) {
             count("entries", statistics.entryCount)
             count("overflows", statistics.overflowCount)

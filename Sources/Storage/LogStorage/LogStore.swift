@@ -25,6 +25,8 @@ public struct LogStoreConfiguration: Sendable {
     public var recoveryThreadsPerDirectory = 2
     /// `dmq.open.segments.max`; see `FileBudget`.
     public var openSegmentLimit = Int.max
+    /// The process's limit of open files, if `openSegmentLimit` is to shrink for connections.
+    public var descriptorLimit: Int?
 
     public init(directoryPaths: [String]) { self.directoryPaths = directoryPaths }
 }
@@ -152,7 +154,8 @@ public final class LogStore: Sendable {
         self.configuration = configuration
         self.timeSource = timeSource
         self.logger = logger.named("store")
-        fileBudget = FileBudget(limit: configuration.openSegmentLimit)
+        fileBudget = FileBudget(
+            limit: configuration.openSegmentLimit, descriptorLimit: configuration.descriptorLimit)
         guard !configuration.directoryPaths.isEmpty else { throw .noDirectory }
         var opened: [OpenedDirectory] = []
         var clusterID = configuration.clusterID

@@ -78,5 +78,6 @@ final class SimulatedServer {
         for (name, value) in variants where generator.chance(1, in: 6) { dataPathSettings[name] = value }
         // By default, only brokers with more lanes than these share connections.
         if generator.chance(2, in: 3) { dataPathSettings["dmq.replica.stream.shared.lanes"] = "3" }
+        if generator.chance(1, in: 6) { dataPathSettings["dmq.open.segments.max"] = "24" }
     }
 }

@@ -1,5 +1,5 @@
+internal import Base
 internal import RecordFormat
-internal import Synchronization
 internal import SystemIO
 
 /// The directory of one log. Shared by its segments and indexes, so that all of them see a rename.
@@ -10,8 +10,8 @@ final class LogPlace {
     var onSuspicion: (() -> Void)?
     /// Set while the log belongs to a lane.
     var cacheEntry: FileCache.Entry?
-    /// The number of the log's `FileClaim` objects.
-    let claimCount = Atomic(0)
+    /// The base offset of the segment of each of the log's `FileClaim` objects.
+    let claims = Locked<[Offset]>([])
 
     init(directory: LogDirectory, path: String) {
         self.directory = directory

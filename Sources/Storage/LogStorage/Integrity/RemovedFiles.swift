@@ -59,7 +59,7 @@ public final class RemovedFiles: Sendable {
         return true
     }
 
-    private func isMissing(_ path: String) -> Bool {
+    func isMissing(_ path: String) -> Bool {
         do { return try fileSystem.attributes(of: path) == nil } catch { return false }
     }
 }

@@ -17,13 +17,36 @@ public final class FileBudget: Sendable {
         case appends = 8
     }
 
-    public let limit: Int
+    private let largestLimit: Int
+    private let descriptorLimit: Int?
+    /// The limit that the connections leave room for.
+    private let wantedLimit: Atomic<Int>
+    private let currentLimit: Atomic<Int>
     private let used = Atomic(0)
     private let cacheCount = Atomic(0)
     private let evictions = Atomic(0)
     private let refusals = Atomic(0)
 
-    public init(limit: Int = Int(Int32.max)) { self.limit = min(limit, Int(Int32.max)) }
+    /// - Parameter descriptorLimit: that of the process, if the budget is to make room for connections.
+    public init(limit: Int = Int(Int32.max), descriptorLimit: Int? = nil) {
+        largestLimit = min(limit, Int(Int32.max))
+        self.descriptorLimit = descriptorLimit
+        wantedLimit = Atomic(largestLimit)
+        currentLimit = Atomic(largestLimit)
+    }
+
+    public var limit: Int { currentLimit.load(ordering: .relaxed) }
+
+    /// Leaves descriptors for `count` connections, and an eighth for other uses, but keeps a sixteenth.
+    /// Call it periodically, from one thread.
+    public func noteConnections(_ count: Int) {
+        guard let total = descriptorLimit else { return }
+        let wanted = min(max(total - total / 8 - count, total / 16), largestLimit)
+        wantedLimit.store(wanted, ordering: .relaxed)
+        // Falls only as segments are closed, so that a burst of connections gets no request refused.
+        let needed = usedCount * Level.appends.rawValue / Level.closing.rawValue
+        currentLimit.store(max(wanted, min(limit, needed)), ordering: .relaxed)
+    }
 
     /// The limit that leaves a quarter of a process's descriptors and mappings to connections, journals,
     /// files that are being rewritten, and the heap. Nil stands for an unknown number.
@@ -47,10 +70,12 @@ public final class FileBudget: Sendable {
 
     func exceeds(_ level: Level) -> Bool { excess(over: level) > 0 }
 
-    /// What each `FileCache` may keep open, whatever the others do.
+    /// What each `FileCache` may keep open while nothing is refused.
     var share: Int { count(at: .closing) / max(cacheCount.load(ordering: .relaxed), 1) }
 
-    private func count(at level: Level) -> Int { limit * level.rawValue / 8 }
+    private func count(at level: Level) -> Int {
+        (level == .closing ? wantedLimit.load(ordering: .relaxed) : limit) * level.rawValue / 8
+    }
 
     func add(_ change: Int) { if change != 0 { used.add(change, ordering: .relaxed) } }
     func addCache() { cacheCount.add(1, ordering: .relaxed) }

@@ -1,6 +1,5 @@
 internal import Base
 internal import RecordFormat
-internal import Synchronization
 
 /// Chooses the segments that one lane closes in one log directory when the `FileBudget` runs short.
 ///
@@ -74,7 +73,7 @@ final class FileCache {
         guard budget.exceeds(level), !log.partition.topic.hasPrefix("__") else { return }
         trim(sparing: log)
         // A disk that hangs cannot close its files, and must not stop the others.
-        guard budget.exceeds(level), claimCount > budget.share / 8 else { return }
+        guard budget.exceeds(level), claimCount > guaranteedCount else { return }
         budget.noteRefusal()
         throw .tooManyOpenFiles(path: log.directory.path)
     }
@@ -92,7 +91,14 @@ final class FileCache {
         }
     }
 
-    private var excess: Int { min(budget.excess(over: .closing), claimCount - budget.share) }
+    /// Up to this many claims nothing is refused.
+    private var guaranteedCount: Int { budget.share / 8 }
+
+    private var excess: Int {
+        // While others use up the budget, only closing its own files keeps this cache from refusing.
+        let keptCount = budget.exceeds(.reads) ? guaranteedCount / 2 : budget.share
+        return min(budget.excess(over: .closing), claimCount - keptCount)
+    }
 
     /// - Parameter current: the log that is within an operation. With one, no sync is started.
     private func trim(sparing current: PartitionLog?) {
@@ -133,7 +139,7 @@ final class FileCache {
     }
 
     private func recount(_ entry: Entry) {
-        let count = entry.log?.place.claimCount.load(ordering: .relaxed) ?? 0
+        let count = entry.log?.place.claims.withLock { $0.count } ?? 0
         claimCount += count - exchange(&entry.claimCount, with: count)
     }
 }

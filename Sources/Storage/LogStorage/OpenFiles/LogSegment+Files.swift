@@ -39,16 +39,6 @@ extension LogSegment {
         health.verifiedIndexes = 0
     }
 
-    /// Closes the files of a sealed segment that was not read since the last call, so that a log with
-    /// thousands of segments keeps only those in use open.
-    func releaseUnused() {
-        if !wasRead {
-            if mayRelease { releaseFiles() }
-            distrustOffsets()
-        }
-        wasRead = false
-    }
-
     /// Closes a sealed segment that recovery has passed, if files are scarce. No `FileCache` knows it yet.
     func releaseAfterScan() {
         if mayRelease, place.directory.fileBudget.exceeds(.recovery) { releaseFiles() }

@@ -1,32 +1,50 @@
 internal import Base
 internal import RecordFormat
-internal import Synchronization
 internal import SystemIO
 
 // A file is closed only when all its changes are durable. The kernel keeps the error of a write-back with the
 // inode, which it may drop once the file is neither open nor mapped; a later sync would then succeed.
 extension PartitionLog {
-    /// Closes the descriptors and mappings of segments that are not read any more.
+    /// Closes the sealed segments that were not read since the last call.
     func releaseUnusedFiles() {
-        // The open files may be all that is left of a removed folder.
-        if integrity.isRestoringFolder { return }
-        for segment in segments.all { segment.releaseUnused() }
+        for segment in segments.all where !exchange(&segment.wasRead, with: false) {
+            closeSealed(segment)
+            segment.distrustOffsets()
+        }
     }
 
-    /// Closes the chosen segments before the active one, unless they are needed.
+    /// Closes the chosen ones of the open segments before the active one, unless they are needed.
     func closeSealedSegments(where isChosen: (LogSegment) -> Bool) {
-        if integrity.isRestoringFolder { return }
-        var left = place.claimCount.load(ordering: .relaxed) - segments.active.claimCount
-        var index = segments.count - 1
-        while left > 0, index > 0 {
-            index -= 1
+        for base in Set(place.claims.withLock { $0 }).sorted(by: >) {
+            guard let index = segments.floorIndex(base), index < segments.count - 1 else { continue }
             let segment = segments[index]
-            left -= segment.claimCount
-            guard segment.claimCount > 0, isChosen(segment), segment.mayRelease, !segment.isFileShared()
+            guard segment.baseOffset == base, isChosen(segment), segment.claimCount > 0,
+                !segment.isFileShared(), closeSealed(segment)
             else { continue }
-            segment.releaseFiles()
             directory.fileBudget.noteEviction()
         }
+    }
+
+    /// - Returns: false if the segment has to stay open.
+    @discardableResult
+    func closeSealed(_ segment: LogSegment) -> Bool {
+        guard segment.mayRelease, confirmFile(of: segment) else { return false }
+        segment.releaseFiles()
+        return true
+    }
+
+    /// Returns false, and asks for a repair, if the descriptor may be all that is left of a removed file.
+    /// The name of an open file is cached, so the look does not wait for the disk.
+    private func confirmFile(of segment: LogSegment) -> Bool {
+        if integrity.isRestoringFolder { return false }
+        guard segment.openedFile != nil, place.onSuspicion != nil,
+            directory.removedFiles.isMissing(segment.filePath)
+        else { return true }
+        // A job may be replacing the file.
+        if hasFileWork { return false }
+        directory.removedFiles.checkFolder(of: partition)
+        segment.suspect()
+        return false
     }
 
     /// Closes the active segment if it is durable and not needed.
@@ -42,7 +60,10 @@ extension PartitionLog {
         guard commit.isAtRest else { return startsSyncs }
         guard commit.isSegmentSynced else { return startsSyncs && commit.syncInBackground() }
         let indexes = UnsyncedIndexes(of: active)
-        guard indexes.isEmpty || isUntouched else { return startsSyncs && startSync(of: indexes) }
+        guard indexes.isEmpty || isUntouched else {
+            return startsSyncs && confirmFile(of: active) && startSync(of: indexes)
+        }
+        guard confirmFile(of: active) else { return false }
         commit.closeFile()
         if active.isFileShared() { return false }
         active.suspend()

@@ -181,9 +181,7 @@ extension PartitionLog {
     /// until `releaseUnusedFiles`. The one directly before stays open for readers that follow closely.
     private func noteFirstRead(ofSegment index: Int) {
         segments[index].wasRead = true
-        guard index >= 2, segments[index - 2].mayRelease else { return }
-        segments[index - 2].releaseFiles()
-        segments[index - 2].wasRead = false
+        if index >= 2, closeSealed(segments[index - 2]) { segments[index - 2].wasRead = false }
     }
 
     /// The size limit for a slice of records that were loaded from the disk.
@@ -407,7 +405,8 @@ extension PartitionLog {
     }
 
     /// Finds the largest timestamp of each segment, which searches by time and retention need.
-    /// - Throws: only `notInMemory`. Other errors are left to the operation that needs the segment.
+    /// - Throws: `notInMemory` or `tooManyOpenFiles`. Other errors are left to the operation that needs the
+    ///   segment.
     public func requireTimestamps(_ access: DiskAccess) throws(LogError) {
         if access.isBlocking || (try? checkUsable()) == nil { return }
         try segments.requireTimestamps(access)

@@ -44,7 +44,7 @@ final class LogSegment {
     /// The largest timestamp of the first batch, from which the segment's age is counted.
     var firstTimestamp: Timestamp?
     var isSealed: Bool
-    /// Whether the segment was read since the last call of `releaseUnused`.
+    /// Whether the segment was read since the last call of `PartitionLog.releaseUnusedFiles`.
     var wasRead = false
     /// Whether a reader (`LogSlice`) still held the file when this segment closed it, and so may still be
     /// reading.

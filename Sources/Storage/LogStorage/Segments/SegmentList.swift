@@ -83,7 +83,10 @@ struct SegmentList {
                 // The timestamp stays known, so these indexes need not displace those that are in use.
                 if try segment.largestTimestamp() != nil, segment.openedFile == nil { segment.releaseFiles() }
             } catch {
-                if case .notInMemory = error { throw error }
+                switch error {
+                case .notInMemory, .tooManyOpenFiles: throw error
+                default: continue
+                }
             }
         }
     }

@@ -69,10 +69,11 @@ extension BrokerConfiguration {
         result.recycleByteCount = settings[BrokerSettings.segmentRecycleBytes]
         result.recoveryThreadsPerDirectory = settings[BrokerSettings.recoveryThreads]
         let openSegments = settings[BrokerSettings.maximumOpenSegments]
+        if openSegments == 0 { result.descriptorLimit = try? OpenFileLimit.current() }
         result.openSegmentLimit =
             openSegments > 0
             ? openSegments
-            : FileBudget.limit(descriptors: try? OpenFileLimit.current(), mappings: MappingLimit.current())
+            : FileBudget.limit(descriptors: result.descriptorLimit, mappings: MappingLimit.current())
         return result
     }
 

@@ -7,7 +7,7 @@ internal import SystemIO
 internal import Transport
 
 /// The periodic duties of a lane: retention, checkpoints, compaction, and retries after a lack of disk space
-/// or file descriptors. On the first lane also metadata snapshots and stray folders.
+/// or file descriptors. On the first lane also metadata snapshots, stray folders and the budget of files.
 final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on the lane only.
 
@@ -80,6 +80,8 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             if !broker.roles.hasOutdatedSettings { core.compact() }
             if core.logs.wantsCheckpoint { checkpoint() }
         case .snapshot:
+            core.logs.store.fileBudget.noteConnections(
+                broker.siblings.transportLanes.reduce(0) { $0 + $1.counters.connections.value })
             if let host = broker.controller.host {
                 for watch in strays { watch.update(host.controller) }
                 host.maintain()
