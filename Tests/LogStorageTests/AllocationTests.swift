@@ -146,6 +146,10 @@ struct AllocationTests {
     @Test("tails allocate for each of their buffers, and not for each append")
     func tails() throws {
         let fixture = try JournalFixture(logCount: 64, journalByteCount: 4 << 20)
+        // The first index entry of a log opens and maps two simulated files, which allocates much more.
+        var settings = fixture.logs[0].configuration
+        settings.indexIntervalByteCount = 1 << 20
+        for log in fixture.logs { log.updateConfiguration(settings) }
         var (count, appendCount): (UInt64, UInt64) = (0, 0)
         for _ in 0..<100 {
             for log in fixture.logs {

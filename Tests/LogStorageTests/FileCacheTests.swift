@@ -175,7 +175,7 @@ struct FileCacheTests {
     func removedFile(occasion: Int) throws {
         let log = try repairableLog()
         let segment = log.segments[occasion == 3 ? 3 : 0]
-        try SegmentSwap.removeIfPresent(segment.filePath, log.place.fileSystem)
+        try log.place.fileSystem.remove(segment.filePath)
         switch occasion {
         case 0: log.closeSealedSegments { _ in true }
         case 1: log.releaseUnusedFiles()
