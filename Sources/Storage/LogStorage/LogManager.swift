@@ -10,6 +10,11 @@ public final class LogManager: RecoveryPointKeeper {
     public let store: LogStore
     public let lane: LogLane
     private(set) var logs = PartitionTable<PartitionLog>()
+    /// Those of `logs` that use compaction or `flush.ms`, so that frequent duties need not pass the others.
+    private(set) var compactedLogs = PartitionTable<PartitionLog>()
+    private(set) var flushedLogs = PartitionTable<PartitionLog>()
+    /// Collected for `removeDueFiles`. If the lane ends first, the next start removes the files.
+    private var dueRemovals: [FileRemoval] = []
     /// Logs that are being moved to another log directory; see LogManager+Moving.swift.
     var moves: [TopicPartition: LogMove] = [:]
     /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
@@ -50,6 +55,17 @@ public final class LogManager: RecoveryPointKeeper {
 
     /// All logs of the lane, in no order.
     public var all: some Collection<PartitionLog> { logs.values }
+
+    /// The partitions of `all`. Work that takes several turns keeps these, because a log may leave the lane.
+    public var partitions: [TopicPartition] { logs.map { $0.key } }
+
+    public var hasCompactedLogs: Bool { !compactedLogs.isEmpty }
+
+    /// Calls `visit`, which returns its units of work, with each present log that is still here at its turn.
+    func visitLogs(_ slicer: Slicer, _ visit: @escaping (PartitionLog) -> Int, then: @escaping () -> Void) {
+        var left = partitions[...]
+        slicer.run({ [self] in left.popFirst().map { logs[$0].map(visit) ?? 1 } }, then: then)
+    }
 
     /// Adds a log that `LogStore.recoverLogs` has recovered to this lane.
     @discardableResult
@@ -131,6 +147,8 @@ public final class LogManager: RecoveryPointKeeper {
         log.joinJournal()
         log.fileWork.worker = fileWorker
         logs[log.partition] = log
+        log.manager = self
+        classify(log)
         logCounts[log.directory.path, default: 0] += 1
         guard let onSuspicion, log.partition.isRepairable else { return }
         log.place.onSuspicion = { [partition = log.partition] in onSuspicion(partition) }
@@ -141,6 +159,16 @@ public final class LogManager: RecoveryPointKeeper {
         guard let log = logs.removeValue(forKey: partition) else { return }
         logCounts[log.directory.path, default: 0] -= 1
         log.place.onSuspicion = nil
+        log.manager = nil
+        compactedLogs[partition] = nil
+        flushedLogs[partition] = nil
+    }
+
+    func classify(_ log: PartitionLog) {
+        // The cleaner has to end the round of a log that has stopped using compaction.
+        let isCompacted = log.configuration.cleanupPolicy.contains(.compact) || log.isBeingCleaned
+        compactedLogs[log.partition] = isCompacted ? log : nil
+        flushedLogs[log.partition] = log.configuration.flushMilliseconds < Int64.max ? log : nil
     }
 
     func checkpoints(of log: PartitionLog) -> DirectoryCheckpoints? {
@@ -176,15 +204,17 @@ public final class LogManager: RecoveryPointKeeper {
 
     /// Frees what is only reserved in log directories that are short of space: their journals, and the
     /// preallocated ends of active segments.
-    public func giveBackSpace() {
+    public func giveBackSpace(_ slicer: Slicer = .atOnce) {
         for journal in lane.journals where journal.directory.isShortOfSpace { journal.shared.giveBackSpace() }
-        for log in logs.values where log.directory.isShortOfSpace {
+        visitLogs(slicer) { log in
             let segment = log.segments.active
-            guard segment.allocatedByteCount - segment.byteCount > LogSegment.pageByteCount,
-                !segment.isSealed,
+            guard log.directory.isShortOfSpace,
+                segment.allocatedByteCount - segment.byteCount > LogSegment.pageByteCount, !segment.isSealed,
                 !log.hasFileWork, log.cutTarget == nil, (try? log.checkUsable()) != nil
-            else { continue }
+            else { return 1 }
             do { try segment.trim() } catch { _ = log.directory.writeFailed(error) }
+            return Slicer.fileCost
+        } then: {
         }
     }
 
@@ -227,20 +257,31 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    /// Applies retention, removes deleted files and expires idle producers
-    /// (`log.retention.check.interval.ms`).
-    /// - Parameter removing: receives a job that removes files from one log directory. The job is slow and
-    ///   may run on another thread.
-    /// - Returns: the number of deleted segments, as `deleteOldSegments` does.
+    /// Maintains all logs at once, and calls `removeDueFiles`.
     @discardableResult
     public func maintain(removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void = { $1() }) -> Int {
-        for log in logs.values where log.directory.failure == nil { log.releaseUnusedFiles() }
-        let deleted = deleteOldSegments()
-        var removals: [FileRemoval] = []
-        for log in logs.values where log.directory.failure == nil {
-            removals += log.takeDeletedFiles()
+        defer { removeDueFiles(removing) }
+        return maintain(partitions[...])
+    }
+
+    /// Applies retention, closes unused files and expires idle producers (`log.retention.check.interval.ms`).
+    /// - Returns: the number of deleted segments, as `deleteOldSegments` does.
+    public func maintain(_ partitions: ArraySlice<TopicPartition>) -> Int {
+        let chosen = partitions.compactMap { logs[$0] }
+        for log in chosen where log.directory.failure == nil { log.releaseUnusedFiles() }
+        let deleted = deleteOldSegments(of: chosen)
+        for log in chosen where log.directory.failure == nil {
+            dueRemovals += log.takeDeletedFiles()
             log.removeExpiredProducers()
         }
+        return deleted
+    }
+
+    /// Removes the files of deleted logs, and those of deleted segments that `maintain` has found due.
+    /// - Parameter removing: receives a job that removes files from one log directory. The job is slow and
+    ///   may run on another thread.
+    public func removeDueFiles(_ removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void) {
+        let removals = exchange(&dueRemovals, with: [])
         retryDeletions()
         let deletions = deletions.takeDue(at: lane.monotonicMilliseconds)
         for directory in store.directories.map(\.directory) {
@@ -249,7 +290,6 @@ public final class LogManager: RecoveryPointKeeper {
             if removals.isEmpty && deletions.isEmpty { continue }
             removing(directory, work(for: removals, deletions))
         }
-        return deleted
     }
 
     private func work(for removals: [FileRemoval], _ deletions: [LogDeletions.Renamed])
@@ -279,7 +319,7 @@ public final class LogManager: RecoveryPointKeeper {
     public func flushOverdue(interval: Int64) -> Int64? {
         let next = lane.monotonicMilliseconds.addingSaturated(UInt64(clamping: interval))
         var shortest = Int64.max
-        for log in logs.values where log.configuration.flushMilliseconds < Int64.max {
+        for log in flushedLogs.values {
             shortest = min(shortest, log.configuration.flushMilliseconds)
             log.flushOverdue(by: next)
         }
@@ -291,7 +331,7 @@ public final class LogManager: RecoveryPointKeeper {
     ///
     /// - Parameter lane: identifies this lane among the lanes that share the cleaner.
     public func compact(with cleaner: LogCleaner, lane: Int) {
-        wantsCheckpoint = cleaner.maintain(Array(logs.values), lane: lane, worker: fileWorker)
+        wantsCheckpoint = cleaner.maintain(Array(compactedLogs.values), lane: lane, worker: fileWorker)
     }
 
     private func closeLogs(in opened: OpenedDirectory) {
@@ -330,6 +370,8 @@ public final class LogManager: RecoveryPointKeeper {
         for opened in store.directories { closeLogs(in: opened) }
         closeJournals()
         logs.removeAll()
+        compactedLogs.removeAll()
+        flushedLogs.removeAll()
         logCounts.removeAll()
     }
 }

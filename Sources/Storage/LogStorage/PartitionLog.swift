@@ -42,6 +42,8 @@ public final class PartitionLog {
 
     /// Lowers the log's checkpointed offsets before a truncation.
     public weak var recoveryPointKeeper: (any RecoveryPointKeeper)?
+    /// The manager that lists the log. It hears of new settings.
+    weak var manager: LogManager?
 
     private(set) var lane: LogLane
     let place: LogPlace
@@ -173,6 +175,7 @@ public final class PartitionLog {
         self.configuration = configuration
         producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
         followRemoteTier()
+        manager?.classify(self)
     }
 
     /// Continues on another lane after `LogManager.detach`.

@@ -14,28 +14,47 @@ internal import SystemIO
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///
+/// A `Slicer` spreads each step on the lane over several turns; the logs do not depend on each other.
 /// `LogManager.checkpoint` runs all steps at once. It is safe to `abandon` a round after any step.
 public final class CheckpointRound: @unchecked Sendable {
     // @unchecked: only the thread that runs the current step uses the round. The logs are accessed only on
     // the lane (thread) that owns them.
 
-    fileprivate var parts: [CheckpointPart]
-    fileprivate var points: [(part: CheckpointPart, point: RecoveryPoint)] = []
+    fileprivate var parts: [CheckpointPart] = []
+    fileprivate var points = Backlog<(log: PartitionLog, cutCount: Int, point: RecoveryPoint)>()
     /// The number of logs whose leader epochs are being written, plus one while `applyRound` runs.
     fileprivate var awaitedCount = 0
     /// The error of a log that could not be checkpointed; `LogManager.finish` throws it.
     fileprivate var refusal: LogError?
     private let directories: [OpenedDirectory]
     /// The logs that cannot move to another lane until the round has ended.
-    private var usedLogs: [PartitionLog]
+    private var usedLogs: [PartitionLog] = []
     /// The round's log directories, without those that have gone offline since it began.
     private var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
 
-    fileprivate init(_ parts: [CheckpointPart], _ directories: [OpenedDirectory]) {
-        self.parts = parts
-        self.directories = directories
-        usedLogs = parts.map(\.log)
-        for log in usedLogs { log.fileWork.beginStep() }
+    fileprivate init(_ directories: [OpenedDirectory]) { self.directories = directories }
+
+    /// - Returns: the units of work.
+    fileprivate func add(_ log: PartitionLog) -> Int {
+        guard directories.contains(where: { $0.directory === log.directory }), let part = CheckpointPart(log)
+        else { return 1 }
+        parts.append(part)
+        usedLogs.append(log)
+        log.fileWork.beginStep()
+        return part.snapshot == nil ? 1 : 2 + log.producers.count / 16
+    }
+
+    /// Takes one step of `LogManager.finish`.
+    /// - Returns: the units of work; nil at the end.
+    fileprivate func finishNext() -> Int? {
+        guard let (log, cutCount, point) = points.removeFirst() else {
+            guard let log = usedLogs.popLast() else { return nil }
+            log.fileWork.endStep()
+            return 1
+        }
+        guard log.isUncut(since: cutCount) else { return 1 }
+        do { try log.noteCheckpointed(point) } catch { refusal = error }
+        return 1
     }
 
     /// Ends the round without its remaining steps. On the lane.
@@ -68,7 +87,7 @@ struct CheckpointPart {
     /// The recovery point to checkpoint; nil if the log has not changed since it was opened.
     private(set) var recoveryPoint: Offset?
     /// The log's truncation counter when the checkpoint began. A different value later reveals a truncation.
-    private let cutCount: Int
+    fileprivate let cutCount: Int
     private var indexes: UnsyncedIndexes?
     /// The producer snapshot is first written under a temporary name, so that recovery never loads it if the
     /// log is truncated during the checkpoint.
@@ -116,8 +135,7 @@ struct CheckpointPart {
         }
     }
 
-    /// Whether the log is still open and has only been appended to since the round began.
-    fileprivate var isCurrent: Bool { !log.isClosed && log.cutCount == cutCount }
+    fileprivate var isCurrent: Bool { log.isUncut(since: cutCount) }
 
     /// Marks the indexes as synced and gives the producer snapshot its final name. Returns the offsets to
     /// write to the checkpoint files.
@@ -134,25 +152,43 @@ struct CheckpointPart {
     }
 }
 
+extension PartitionLog {
+    /// Whether the log is still open and has only been appended to since it had this `cutCount`.
+    fileprivate func isUncut(since count: Int) -> Bool { !isClosed && cutCount == count }
+}
+
 extension LogManager {
-    /// Begins a checkpoint of the logs in one log directory, or in all if `opened` is nil. Does not block.
-    public func beginCheckpoint(of opened: OpenedDirectory? = nil) -> CheckpointRound {
-        let chosen = logs.values.filter { opened == nil || $0.directory === opened?.directory }
-        return CheckpointRound(
-            chosen.compactMap { CheckpointPart($0) }, opened.map { [$0] } ?? store.directories)
+    /// Begins a checkpoint of all logs. Does not block.
+    public func beginCheckpoint() -> CheckpointRound {
+        let round = CheckpointRound(store.directories)
+        visitLogs(.atOnce, round.add) {}
+        return round
+    }
+
+    /// Begins a checkpoint of the logs in one log directory, over several turns.
+    public func beginCheckpoint(
+        of opened: OpenedDirectory, _ slicer: Slicer, then: @escaping (CheckpointRound) -> Void
+    ) {
+        let round = CheckpointRound([opened])
+        round.parts.reserveCapacity(logs.count)
+        visitLogs(slicer, round.add) { then(round) }
     }
 
     /// Records each log's recovery point in memory, for the next write of the checkpoint files. Call it after
     /// `syncLogs`.
     /// - Parameter then: called when all are recorded. Some logs first need their leader epoch file written.
-    public func applyRound(_ round: CheckpointRound, then: @escaping () -> Void = {}) {
+    public func applyRound(
+        _ round: CheckpointRound, _ slicer: Slicer = .atOnce, then: @escaping () -> Void = {}
+    ) {
         // A journal retires its frames in order, so one wait usually serves all logs of the directory.
-        let unretired = round.parts.filter {
-            $0.directory.failure == nil && !$0.log.isRetired($0.journalSequence)
+        let firstLive = lane.journals.map(\.progress.firstLiveSequence).min() ?? .max
+        let unretired = round.parts.lazy.filter {
+            $0.journalSequence >= firstLive && $0.directory.failure == nil
+                && !$0.log.isRetired($0.journalSequence)
         }
         if let last = unretired.max(by: { $0.journalSequence < $1.journalSequence }) {
             return last.log.afterRetirement(through: last.journalSequence) { [weak self] in
-                self?.applyRound(round, then: then)
+                self?.applyRound(round, slicer, then: then)
             }
         }
         round.awaitedCount += 1
@@ -160,50 +196,57 @@ extension LogManager {
             round.awaitedCount -= 1
             if round.awaitedCount == 0 { then() }
         }
-        while let part = round.parts.popLast() {
-            guard part.directory.failure == nil else {
-                if let failure = part.failure { round.refusal = part.directory.fail(failure) }
-                continue
-            }
-            guard part.isCurrent else {
-                part.snapshot?.discard()
-                continue
-            }
-            // Skip a log that was first changed after this checkpoint began: its files were not synced.
-            if part.recoveryPoint == nil && !part.log.isUntouched { continue }
-            do throws(LogError) {
-                let point = try part.apply()
-                guard part.recoveryPoint != nil, part.log.hasUnwrittenEpochs(below: point.recoveryPoint)
-                else {
-                    record(point, of: part, in: round)
-                    continue
-                }
-                round.awaitedCount += 1
-                try part.log.startWritingLeaderEpochs { [weak self] error in
-                    if let error { round.refusal = error }
-                    if error == nil, part.isCurrent { self?.record(point, of: part, in: round) }
-                    noteEnded()
-                }
-            } catch {
-                round.refusal = error
-            }
+        let step = { [self] () -> Int? in
+            guard let part = round.parts.popLast() else { return nil }
+            apply(part, in: round, noteEnded)
+            return 2 + part.log.segmentCount / 8 + (part.snapshot == nil ? 0 : Slicer.fileCost)
         }
-        noteEnded()
+        slicer.run(step, then: noteEnded)
+    }
+
+    /// - Parameter noteEnded: called at the end of file work that this has added to `awaitedCount`.
+    private func apply(_ part: CheckpointPart, in round: CheckpointRound, _ noteEnded: @escaping () -> Void) {
+        guard part.directory.failure == nil else {
+            if let failure = part.failure { round.refusal = part.directory.fail(failure) }
+            return
+        }
+        guard part.isCurrent else {
+            part.snapshot?.discard()
+            return
+        }
+        // Skip a log that was first changed after this checkpoint began: its files were not synced.
+        if part.recoveryPoint == nil && !part.log.isUntouched { return }
+        do throws(LogError) {
+            let point = try part.apply()
+            guard part.recoveryPoint != nil, part.log.hasUnwrittenEpochs(below: point.recoveryPoint) else {
+                return record(point, of: part, in: round)
+            }
+            round.awaitedCount += 1
+            try part.log.startWritingLeaderEpochs { [weak self] error in
+                if let error { round.refusal = error }
+                if error == nil, part.isCurrent { self?.record(point, of: part, in: round) }
+                noteEnded()
+            }
+        } catch {
+            round.refusal = error
+        }
     }
 
     private func record(_ point: RecoveryPoint, of part: CheckpointPart, in round: CheckpointRound) {
         note(point, of: part.log)
-        round.points.append((part, point))
+        round.points.append((part.log, part.cutCount, point))
     }
 
     /// Tells the logs that the checkpoint files are written. An error of one log does not stop the others;
     /// one of the errors is thrown at the end.
     public func finish(_ round: CheckpointRound) throws(LogError) {
-        defer { round.abandon() }
-        for (part, point) in round.points where part.isCurrent {
-            do { try part.log.noteCheckpointed(point) } catch { round.refusal = error }
-        }
+        while round.finishNext() != nil {}
         if let refusal = round.refusal { throw refusal }
+    }
+
+    /// The same over several turns.
+    public func finish(_ round: CheckpointRound, _ slicer: Slicer, then: @escaping (LogError?) -> Void) {
+        slicer.run(round.finishNext) { then(round.refusal) }
     }
 
     /// Checkpoints all logs, so that a restart has less to recover

@@ -117,7 +117,7 @@ public final class LogCleaner: Sendable {
     /// calls this about once a second and after `hasOutcome`.
     ///
     /// - Parameters:
-    ///   - logs: all logs of the lane.
+    ///   - logs: the logs of the lane that use compaction or are being compacted.
     ///   - lane: identifies the lane among those that share this cleaner.
     ///   - worker: removes the files of a segment whose round was cancelled.
     /// - Returns: true if a log could be compacted once its recovery point is checkpointed. The first time

@@ -19,7 +19,7 @@ public final class FileWorker {
     private final class Queue {
         let directory: LogDirectory
         /// Bounded by a few jobs for each log: retention, compaction and checkpoints wait for their last one.
-        var jobs: [Job] = []
+        var jobs = Backlog<Job>()
         /// Whether a job was submitted and its continuation has not come back yet.
         var isBusy = false
         var isSubmitting = false
@@ -27,11 +27,18 @@ public final class FileWorker {
         init(_ directory: LogDirectory) { self.directory = directory }
     }
 
-    private struct Job {
+    private final class Job {
         /// Nil for a step of `later`.
         let owner: ObjectIdentifier?
         let work: Work
-        let then: (LogError?) -> Void
+        /// Nil once the job has ended. If that was ahead of its turn, it is still in the queue.
+        var then: ((LogError?) -> Void)?
+
+        init(owner: ObjectIdentifier?, work: Work, then: @escaping (LogError?) -> Void) {
+            self.owner = owner
+            self.work = work
+            self.then = then
+        }
     }
 
     /// The part of a job that waits for the disk. It runs once, on the first thread that calls `run`; another
@@ -113,15 +120,22 @@ public final class FileWorker {
     }
 
     /// Forgets the jobs that wait. Their continuations hold logs, which hold this worker.
-    func dropJobs() { for queue in queues { queue.jobs = [] } }
+    func dropJobs() { for queue in queues { queue.jobs = Backlog() } }
 
     private func finishJobs(where isChosen: (Job) -> Bool) {
         for queue in queues {
-            while let index = queue.jobs.firstIndex(where: isChosen) { end(queue.jobs.remove(at: index)) }
+            // Continuations may start further jobs.
+            while true {
+                let chosen = (0..<queue.jobs.count).map { queue.jobs[$0] }.filter {
+                    isChosen($0) && $0.then != nil
+                }
+                if chosen.isEmpty { break }
+                for job in chosen { end(job) }
+            }
         }
     }
 
-    private func end(_ job: Job) { job.then(job.work.run()) }
+    private func end(_ job: Job) { if let then = job.then.take() { then(job.work.run()) } }
 
     private func add(_ job: Job, in directory: LogDirectory) {
         guard submit != nil else { return end(job) }
@@ -143,11 +157,15 @@ public final class FileWorker {
         queue.isSubmitting = true
         defer { queue.isSubmitting = false }
         while !queue.isBusy, let work = queue.jobs.first?.work {
+            if queue.jobs.first?.then == nil {
+                _ = queue.jobs.removeFirst()
+                continue
+            }
             queue.isBusy = true
             submit(queue.directory, { _ = work.run() }) { [weak self, weak queue] in
                 guard let self, let queue else { return }
-                // `finishJobs` may have ended the job meanwhile.
-                if queue.jobs.first?.work === work { end(queue.jobs.removeFirst()) }
+                // `dropJobs` may have removed the job meanwhile.
+                if queue.jobs.first?.work === work, let job = queue.jobs.removeFirst() { end(job) }
                 queue.isBusy = false
                 submitNext(of: queue)
             }

@@ -4,7 +4,7 @@ internal import SystemIO
 
 /// The logs of a lane that were deleted or moved away, until their files are gone.
 ///
-/// A job of the `FileWorker` renames the directories of all logs that wait to `-delete`, with one sync, and
+/// A job of the `FileWorker` renames the directories of the logs that wait to `-delete`, with one sync, and
 /// then removes their offsets from the checkpoint files. In the other order, a crash could bring a log back
 /// without its log start offset. The files are removed after `file.delete.delay.ms`.
 final class LogDeletions {
@@ -26,12 +26,21 @@ final class LogDeletions {
         let log: PartitionLog
         let rename: Rename
         let keepsFiles: Bool
-        var hasJob = false
+        var jobNumber: Int?
+
+        var hasJob: Bool { jobNumber != nil }
     }
+
+    /// The most logs of a job in the background. The lane frees them in one turn, but each job rewrites the
+    /// checkpoint files.
+    var jobLimit = 2_000
 
     private let store: LogStore
     private let worker: FileWorker
     private var entries: [Entry] = []
+    /// The number of `entries` of each partition, because each creation of a log asks.
+    private var entryCounts: [TopicPartition: Int] = [:]
+    private var jobCount = 0
     private var renamed: [Renamed] = []
     /// The paths of the log directories for which the start of a job is scheduled.
     private var scheduled: Set<String> = []
@@ -56,13 +65,12 @@ final class LogDeletions {
             Entry(
                 log: log, rename: Rename(partition: log.partition, path: log.path, target: target),
                 keepsFiles: keepsFiles))
+        entryCounts[log.partition, default: 0] += 1
         schedule(in: log.directory)
     }
 
     /// Whether a deleted log of `partition` may still have the partition's name.
-    func contains(_ partition: TopicPartition) -> Bool {
-        entries.contains { $0.rename.partition == partition }
-    }
+    func contains(_ partition: TopicPartition) -> Bool { entryCounts[partition] != nil }
 
     /// Repeats the renames that have failed for lack of disk space or file descriptors.
     func retry() { for entry in entries where !entry.hasJob { schedule(in: entry.log.directory) } }
@@ -70,7 +78,7 @@ final class LogDeletions {
     /// Blocks until no deleted log of `partition` has the partition's name any more, also after a crash. Call
     /// this before a log gets that name. Waits once for all deletions in the same log directory.
     func finish(_ partition: TopicPartition) throws(LogError) {
-        while let entry = entries.first(where: { $0.rename.partition == partition }) {
+        while contains(partition), let entry = entries.first(where: { $0.rename.partition == partition }) {
             let directory = entry.log.directory
             var failure: LogError?
             if !entry.hasJob { startJob(in: directory) { failure = $0 } }
@@ -88,7 +96,7 @@ final class LogDeletions {
         for opened in store.directories { startJob(in: opened.directory) }
         worker.finishAllJobs()
         for entry in entries { store.opened(entry.log.directory)?.noteUnclean() }
-        entries = []
+        (entries, entryCounts) = ([], [:])
     }
 
     /// Returns the directories whose delay has passed, and forgets them.
@@ -102,21 +110,32 @@ final class LogDeletions {
         guard scheduled.insert(directory.path).inserted else { return }
         worker.later(in: directory) { [self] in
             scheduled.remove(directory.path)
-            startJob(in: directory)
+            startJob(in: directory, limit: jobLimit)
         }
     }
 
-    private func startJob(in directory: LogDirectory, then: @escaping (LogError?) -> Void = { _ in }) {
-        let chosen = entries.indices.filter { !entries[$0].hasJob && entries[$0].log.directory === directory }
+    private func startJob(
+        in directory: LogDirectory, limit: Int = .max, then: @escaping (LogError?) -> Void = { _ in }
+    ) {
+        var chosen: [Int] = []
+        for index in entries.indices where chosen.count < limit && !entries[index].hasJob {
+            if entries[index].log.directory === directory { chosen.append(index) }
+        }
         if chosen.isEmpty { return }
-        for index in chosen { entries[index].hasJob = true }
+        jobCount += 1
+        let number = jobCount
+        for index in chosen { entries[index].jobNumber = number }
         let renames = chosen.map { entries[$0].rename }
         let checkpoints = store.opened(directory)?.checkpoints
         let doneCount = Locked(0)
         let work = { @Sendable in try Self.perform(renames, in: directory, checkpoints, doneCount) }
         do {
             try worker.start("deletion of logs", in: directory, for: self, work) { [self] error in
-                noteRenamed(doneCount.withLock { $0 }, of: renames, in: directory)
+                noteRenamed(doneCount.withLock { $0 }, ofJob: number, in: directory)
+                // After a lack of space, `retry` goes on.
+                if renames.count == limit, error == nil || directory.failure != nil {
+                    schedule(in: directory)
+                }
                 then(error)
             }
         } catch {
@@ -150,14 +169,15 @@ final class LogDeletions {
         if let failure { throw failure }
     }
 
-    private func noteRenamed(_ doneCount: Int, of renames: [Rename], in directory: LogDirectory) {
-        let ended = Set(renames.map(\.target))
-        let done = Set(renames.prefix(doneCount).map(\.target))
-        let isOffline = directory.failure != nil
-        for index in entries.indices where ended.contains(entries[index].rename.target) {
-            entries[index].hasJob = false
+    private func noteRenamed(_ doneCount: Int, ofJob number: Int, in directory: LogDirectory) {
+        let ended = entries.indices.filter { entries[$0].jobNumber == number }
+        let goneCount = directory.failure == nil ? doneCount : ended.count
+        for index in ended.dropFirst(goneCount) { entries[index].jobNumber = nil }
+        for partition in ended.prefix(goneCount).map({ entries[$0].rename.partition }) {
+            entryCounts[partition] = entryCounts[partition].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
+        for index in ended.prefix(doneCount) {
             let (log, target) = (entries[index].log, entries[index].rename.target)
-            guard done.contains(target) else { continue }
             if entries[index].keepsFiles {
                 directory.strays.noteAdded()
                 continue
@@ -166,6 +186,6 @@ final class LogDeletions {
             let due = log.lane.monotonicMilliseconds.addingSaturated(delay)
             renamed.append(Renamed(path: target, directory: directory, dueMilliseconds: due))
         }
-        entries.removeAll { (isOffline ? ended : done).contains($0.rename.target) }
+        entries.removeAll { $0.jobNumber == number }
     }
 }

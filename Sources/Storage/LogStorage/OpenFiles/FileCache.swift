@@ -69,8 +69,9 @@ final class FileCache {
 
     /// Throws if `log` may not open another file now.
     func admit(_ log: PartitionLog, upTo level: FileBudget.Level) throws(LogError) {
-        // Internal topics have few partitions, and all clients depend on them.
-        guard budget.exceeds(level), !log.partition.topic.hasPrefix("__") else { return }
+        // Internal topics have few partitions, and all clients depend on them. The copy of a move, which has
+        // no manager, would have to start again.
+        guard budget.exceeds(level), !log.partition.topic.hasPrefix("__"), log.manager != nil else { return }
         trim(sparing: log)
         // A disk that hangs cannot close its files, and must not stop the others.
         guard budget.exceeds(level), claimCount > guaranteedCount else { return }

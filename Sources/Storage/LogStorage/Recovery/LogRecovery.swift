@@ -124,6 +124,7 @@ struct LogRecovery {
 
     private mutating func recoverSegments(_ bases: [Offset]) throws {
         let recoveryPoint = opening.recoveryPoint ?? bases[0]
+        let listed = Set(entries.lazy.filter { $0.kind == .regular }.map { $0.name })
         var index = 0
         while index < bases.count {
             let next = index + 1 < bases.count ? bases[index + 1] : nil
@@ -131,7 +132,7 @@ struct LogRecovery {
             let facts = SegmentRecovery.Facts(
                 wasShutDownCleanly: opening.wasShutDownCleanly,
                 extent: extent(of: bases[index], next: next, recoveryPoint),
-                indexes: try indexState(of: segment))
+                indexes: try indexState(of: segment, listed))
             let special = try audit.assess(segment, next: next)
             if try audit.isOlderVersion(segment, next: next) { log.leftovers.isPartlyCopied = true }
             if special == nil, facts.indexes == .missingOrDamaged { audit.noteMissingIndex(of: segment) }
@@ -165,8 +166,11 @@ struct LogRecovery {
 
     /// Checks only that the segment's index files exist. Validating them for thousands of segments would be
     /// slow, and a damaged index is detected and rebuilt on first use.
-    private func indexState(of segment: LogSegment) throws(IOError) -> SegmentRecovery.IndexState {
+    private func indexState(of segment: LogSegment, _ listed: Set<String>) throws(IOError)
+        -> SegmentRecovery.IndexState
+    {
         for kind in [LogFileKind.offsetIndex, .timeIndex] {
+            if !hasChanged, listed.contains(LogLayout.fileName(kind, segment.baseOffset)) { continue }
             guard try fileSystem.attributes(of: place.filePath(kind, segment.baseOffset)) != nil else {
                 return .missingOrDamaged
             }

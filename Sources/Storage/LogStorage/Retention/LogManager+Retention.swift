@@ -15,8 +15,10 @@ extension LogManager {
 
     /// Applies retention to all logs. An error of one log is logged and does not stop the others.
     /// - Returns: the number of segments whose deletion has begun. More may follow when it has ended.
-    public func deleteOldSegments() -> Int {
-        logs.values.reduce(0) { count, log in
+    public func deleteOldSegments() -> Int { deleteOldSegments(of: Array(logs.values)) }
+
+    func deleteOldSegments(of chosen: [PartitionLog]) -> Int {
+        chosen.reduce(0) { count, log in
             guard store.fileBudget.exceeds(.reads) else { return count + applyRetention(to: log) }
             // Idle logs expire together, and each roll holds files until a later turn.
             if !log.isLeavingLane { applyRetentionLater(to: log) }

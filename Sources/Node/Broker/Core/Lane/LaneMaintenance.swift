@@ -19,6 +19,9 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     private let workers: BlockingWork
     /// The paths of the log directories whose checkpoints are under way.
     private var checkpointing: Set<String> = []
+    /// The duties whose retention checks are under way.
+    private var retaining: Set<Duty> = []
+    private let slicer: Slicer
     private lazy var strays = core.logs.store.directories.map { StrayWatch($0.directory, broker) }
 
     /// How often logs are offered for compaction, and the metadata for a snapshot.
@@ -26,11 +29,15 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     /// How often partitions that lack disk space or file descriptors are retried, and how often retention
     /// runs while a disk is full.
     private static let retryMilliseconds: Int64 = 5_000
+    /// The logs in one slice of a retention check. All of them may have to roll.
+    private static let retentionSliceCount = 64
 
     init(_ broker: BrokerLane, workers: BlockingWork) {
         self.broker = broker
         core = broker.core
         self.workers = workers
+        slicer = Slicer(budget: SlicedWork.turnBudget) { [background = core.background] in background.add($0)
+        }
     }
 
     func start() {
@@ -38,7 +45,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         for opened in core.logs.store.directories {
             opened.directory.onShortage { [weak self] in
                 // In a later turn, because an append may have found the shortage.
-                _ = self?.core.lane.submit { [weak self] in self?.core.logs.giveBackSpace() }
+                _ = self?.core.lane.submit { [weak self] in self?.giveBackSpace() }
             }
         }
         schedule(.retention)
@@ -72,9 +79,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     func timerFired(_ tag: UInt64) {
         guard let duty = Duty(rawValue: tag) else { return }
         switch duty {
-        case .retention:
-            let partitions = core.logs.all.map(\.partition)
-            core.coldReads.loadTimestamps(of: partitions[...], in: core.logs) { [self] in maintain() }
+        case .retention: beginRetention(for: .retention)
         case .checkpoint: checkpoint()
         case .compaction:
             if !broker.roles.hasOutdatedSettings { core.compact() }
@@ -97,15 +102,32 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
 
     // MARK: Retention
 
-    private func maintain() {
-        // A longer retention may be confirmed already.
-        if broker.roles.hasOutdatedSettings { return }
-        core.logs.maintain { directory, work in wait(for: directory, if: true, work) {} }
+    private func beginRetention(for duty: Duty) {
+        if retaining.insert(duty).inserted { continueRetention(of: core.logs.partitions[...], for: duty) }
     }
 
+    private func continueRetention(of left: ArraySlice<TopicPartition>, for duty: Duty) {
+        let slice = left.prefix(Self.retentionSliceCount)
+        // A full disk must not wait for the loads of another that hangs.
+        core.coldReads.loadTimestamps(of: duty == .retention ? slice : [], in: core.logs) { [self] in
+            // A longer retention may be confirmed already.
+            if !broker.roles.hasOutdatedSettings { _ = core.logs.maintain(slice) }
+            guard left.count > slice.count else {
+                retaining.remove(duty)
+                return core.logs.removeDueFiles { directory, work in wait(for: directory, if: true, work) {} }
+            }
+            core.background.add { [self] in
+                continueRetention(of: left.dropFirst(slice.count), for: duty)
+                return SlicedWork.turnBudget
+            }
+        }
+    }
+
+    private func giveBackSpace() { core.logs.giveBackSpace(slicer) }
+
     private func freeSpace() {
-        core.logs.giveBackSpace()
-        maintain()
+        giveBackSpace()
+        beginRetention(for: .retry)
         guard core.lane.index == 0 else { return }
         for directory in core.logs.store.onlineDirectories.map(\.directory) where directory.lacksRoom {
             wait(for: directory, if: true, { directory.fileSystem.releaseFreedSpace(at: directory.path) }) {}
@@ -120,9 +142,10 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         for opened in core.logs.store.onlineDirectories {
             let directory = opened.directory
             guard checkpointing.insert(directory.path).inserted else { continue }
-            let round = core.logs.beginCheckpoint(of: opened)
-            wait(for: directory, if: round.needsSync, { round.syncLogs() }) { [self] in
-                core.logs.applyRound(round) { [self] in completeCheckpoint(round, of: directory) }
+            core.logs.beginCheckpoint(of: opened, slicer) { [self] round in
+                wait(for: directory, if: round.needsSync, { round.syncLogs() }) { [self] in
+                    core.logs.applyRound(round, slicer) { [self] in completeCheckpoint(round, of: directory) }
+                }
             }
         }
     }
@@ -133,15 +156,17 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             do throws(LogError) { try round.writeFiles() } catch { failure.withLock { $0 = error } }
         }
         wait(for: directory, if: round.needsFiles, write) { [self] in
-            checkpointing.remove(directory.path)
-            do throws(LogError) {
-                if let failure = failure.withLock({ $0 }) { throw failure }
-                try core.logs.finish(round)
-            } catch {
-                round.abandon()
-                core.logger.log(.error, "checkpoint failed", [LogField("reason", error)])
+            guard let error = failure.withLock({ $0 }) else {
+                return core.logs.finish(round, slicer) { [self] in endCheckpoint(of: directory, $0) }
             }
+            round.abandon()
+            endCheckpoint(of: directory, error)
         }
+    }
+
+    private func endCheckpoint(of directory: LogDirectory, _ error: LogError?) {
+        checkpointing.remove(directory.path)
+        if let error { core.logger.log(.error, "checkpoint failed", [LogField("reason", error)]) }
     }
 
     /// Runs `work`, if it is needed, on the thread of a log directory, then `then` on this lane.
@@ -167,8 +192,7 @@ extension LaneCore {
     /// Offers the lane's logs for compaction, and takes over what the cleaner threads have compacted.
     func compact() {
         guard let cleaner, cleaner.isDue(lane: lane.index) else { return }
-        let hasCompacted = logs.all.contains { $0.configuration.cleanupPolicy.contains(.compact) }
-        if !hasCompacted, cleaner.pass(lane: lane.index) { return }
+        if !logs.hasCompactedLogs, cleaner.pass(lane: lane.index) { return }
         logs.compact(with: cleaner, lane: lane.index)
     }
 }

@@ -22,6 +22,8 @@ final class Scrubber: @unchecked Sendable {
         case failed(String)
     }
 
+    private typealias ListedLog = (partition: TopicPartition, endOffset: Offset, byteCount: Int64)
+
     /// A node without a recorded pass, such as one that has just adopted its logs, begins one this soon.
     private static let firstPassMilliseconds: Int64 = 900_000
     /// The lowest pace. A node with more data reads fast enough to finish in half of the interval.
@@ -111,21 +113,35 @@ final class Scrubber: @unchecked Sendable {
                 (partition: $0.partition, endOffset: $0.logEndOffset, byteCount: $0.byteCount)
             }
         } done: { [self] lists in
-            guard isCurrent(pass) else { return }
-            let logs = lists.joined().filter { $0.partition != MetadataLog.partition }
-                .sorted { $0.partition.precedes($1.partition) }
-            let left = logs.drop { log in position.partition.map(log.partition.precedes) ?? false }
-            let total: Int64 = logs.reduce(0) { $0 + $1.byteCount }
-            let done: Int64 = left.reduce(total) { $0 - $1.byteCount }
-            board.state.withLock {
-                ($0.figures.scrub.totalByteCount, $0.figures.scrub.verifiedByteCount) = (total, done)
+            let sort = { @Sendable () -> [ListedLog] in
+                lists.joined().filter { $0.partition != MetadataLog.partition }
+                    .sorted { $0.partition.precedes($1.partition) }
             }
-            let needed = Double(total) * 2_000 / Double(max(interval, 1))
-            nanosecondsPerByte = isUrgent ? 0 : 1e9 / max(needed, Self.leastBytesPerSecond)
-            if position.partition == nil { position.startedMilliseconds = now }
-            remaining = left.map { ($0.partition, $0.endOffset) }[...]
-            step(pass)
+            guard lists.joined().count > SlicedWork.turnBudget else {
+                return beginPass(pass, over: sort(), isUrgent: isUrgent)
+            }
+            core.coldReads.run(.scrubs(of: core.logs.store.onlineDirectories.first?.directory.path ?? "")) {
+                _ in
+                sort()
+            } then: { [self] in
+                beginPass(pass, over: $0, isUrgent: isUrgent)
+            }
         }
+    }
+
+    private func beginPass(_ pass: Int, over logs: [ListedLog], isUrgent: Bool) {
+        guard isCurrent(pass) else { return }
+        let left = logs.drop { log in position.partition.map(log.partition.precedes) ?? false }
+        let total: Int64 = logs.reduce(0) { $0 + $1.byteCount }
+        let done: Int64 = left.reduce(total) { $0 - $1.byteCount }
+        board.state.withLock {
+            ($0.figures.scrub.totalByteCount, $0.figures.scrub.verifiedByteCount) = (total, done)
+        }
+        let needed = Double(total) * 2_000 / Double(max(interval, 1))
+        nanosecondsPerByte = isUrgent ? 0 : 1e9 / max(needed, Self.leastBytesPerSecond)
+        if position.partition == nil { position.startedMilliseconds = now }
+        remaining = left.map { ($0.partition, $0.endOffset) }[...]
+        step(pass)
     }
 
     private func storePosition() {

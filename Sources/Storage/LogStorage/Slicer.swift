@@ -1,0 +1,36 @@
+/// Spreads a walk over all logs of a lane over its turns. Work is counted in units of a few microseconds.
+public struct Slicer {
+    /// Runs a slice in a later turn, unless the lane ends. The slice returns its units.
+    public typealias Submit = (_ slice: @escaping () -> Int) -> Void
+
+    /// The units of a call that changes the file system.
+    static let fileCost = 20
+
+    private let budget: Int
+    private let submit: Submit
+
+    /// - Parameter budget: the units after which a slice ends.
+    public init(budget: Int, submit: @escaping Submit) {
+        self.budget = budget
+        self.submit = submit
+    }
+
+    /// Does all work in one slice.
+    public static var atOnce: Slicer { Slicer(budget: .max) { _ = $0() } }
+
+    /// Repeats `step`, which returns its units, until it returns nil. The first slice runs at once.
+    /// - Returns: the units of that slice.
+    @discardableResult
+    func run(_ step: @escaping () -> Int?, then: @escaping () -> Void) -> Int {
+        var spent = 0
+        while spent < budget {
+            guard let units = step() else {
+                then()
+                return spent
+            }
+            spent += units
+        }
+        submit { run(step, then: then) }
+        return spent
+    }
+}
