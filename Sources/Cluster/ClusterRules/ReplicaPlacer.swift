@@ -7,7 +7,8 @@ public struct ReplicaPlacer {
     /// A candidate broker, with its current numbers of leaders and replicas.
     private struct Place {
         let id: Int32
-        let rack: String?
+        /// The position of the first broker of its rack. A broker without a rack counts as a rack of its own.
+        let rack: Int
         /// Whether the broker is fenced or shutting down: it may get replicas, but cannot lead now.
         let isInactive: Bool
         /// A random tie-breaker, so that placement among equal brokers does not always start with the first.
@@ -18,14 +19,22 @@ public struct ReplicaPlacer {
         var allLeaders: Int
         var allReplicas: Int
         let replicaLimit: Int
-        /// Two counts for each other broker, over the current topic's partitions that this broker leads.
-        /// `topicFollowers` counts those in which the other broker is a follower. `topicSuccessors` counts
-        /// those in which it is the second replica, and so takes over if this broker fails.
-        var topicFollowers: [Int32: Int] = [:]
-        var topicSuccessors: [Int32: Int] = [:]
     }
 
+    /// Counts over the current topic's partitions that one broker leads.
+    private struct Followers {
+        /// How often each broker is a follower, by its position.
+        var counts: [Int]
+        /// How often each broker is the second replica, and so takes over if the leader fails, by its ID.
+        var successors: [Int32: Int] = [:]
+    }
+
+    /// The broker with the smallest key gets the next replica: drawbacks, four counts, and the rank.
+    private typealias Key = (Int, Int, Int, Int, Int, UInt64)
+
     private var places: [Place]
+    /// By the position of the leader in `places`.
+    private var followers: [Int: Followers] = [:]
 
     /// A broker that may get replicas, with what it has so far.
     public struct Candidate: Sendable {
@@ -51,9 +60,12 @@ public struct ReplicaPlacer {
     }
 
     public init(_ brokers: [Candidate], _ generator: inout SeededGenerator) {
-        places = brokers.map { broker in
-            Place(
-                id: broker.id, rack: broker.rack, isInactive: !broker.isActive, rank: generator.next(),
+        var firstOfRack: NameDictionary<Int> = [:]
+        places = brokers.enumerated().map { position, broker in
+            let first = broker.rack.flatMap { firstOfRack[$0] } ?? position
+            if let rack = broker.rack { firstOfRack[rack] = first }
+            return Place(
+                id: broker.id, rack: first, isInactive: !broker.isActive, rank: generator.next(),
                 allLeaders: broker.leaderCount, allReplicas: broker.replicaCount,
                 replicaLimit: broker.replicaLimit)
         }
@@ -72,10 +84,9 @@ public struct ReplicaPlacer {
         for index in places.indices {
             places[index].topicLeaders = 0
             places[index].topicReplicas = 0
-            places[index].topicFollowers = [:]
-            places[index].topicSuccessors = [:]
         }
-        for replicas in existing { count(replicas) { $0 += 1 } }
+        followers = [:]
+        for replicas in existing { count(replicas, inTopic: 1, inAll: 0) }
     }
 
     /// Chooses the replicas of the topic's next partition, the preferred leader first.
@@ -85,108 +96,90 @@ public struct ReplicaPlacer {
         invariant(
             count >= 1 && count <= places.count, "\(count) replicas on \(places.count) brokers")
         let replicas = withBestSuccessor(extend([], to: count))
-        note(replicas)
+        self.count(replicas, inTopic: 1, inAll: 1)
         return replicas
     }
 
     /// Extends the replicas of an existing partition to `count`, or as far as there are brokers. Reorders
     /// them so that the topic's preferred leaders stay balanced.
     public mutating func grow(_ replicas: [Int32], to count: Int) -> [Int32] {
-        forget(replicas)
+        self.count(replicas, inTopic: -1, inAll: -1)
         var grown = extend(replicas, to: count)
-        let leader = grown.indices.min { left, right in
-            leaderKey(grown[left]).lexicographicallyPrecedes(leaderKey(grown[right]))
-        }
+        let leader = grown.indices.min { leaderKey(grown[$0]) < leaderKey(grown[$1]) }
         if let leader { grown.insert(grown.remove(at: leader), at: 0) }
         grown = withBestSuccessor(grown)
-        note(grown)
+        self.count(grown, inTopic: 1, inAll: 1)
         return grown
     }
 
+    private func position(of id: Int32) -> Int? { places.firstIndex { $0.id == id } }
+
     private func extend(_ replicas: [Int32], to count: Int) -> [Int32] {
         var chosen = replicas
-        while chosen.count < count {
-            let racks = NameSet(places.filter { chosen.contains($0.id) }.map(rackName))
-            let best = places.filter { !chosen.contains($0.id) }.min { left, right in
-                key(left, after: chosen, racks).lexicographicallyPrecedes(key(right, after: chosen, racks))
-            }
-            guard let best else { break }
-            chosen.append(best.id)
+        var racks = replicas.compactMap(position).map { places[$0].rack }
+        chosen.reserveCapacity(min(count, places.count))
+        racks.reserveCapacity(min(count, places.count))
+        while chosen.count < count, let best = bestPlace(after: chosen, in: racks) {
+            chosen.append(places[best].id)
+            racks.append(places[best].rack)
         }
         return chosen
     }
 
+    private func bestPlace(after chosen: [Int32], in racks: [Int]) -> Int? {
+        let shared = chosen.first.flatMap(position).flatMap { followers[$0]?.counts } ?? []
+        var best: Int?
+        var bestKey: Key = (.max, 0, 0, 0, 0, 0)
+        for index in places.indices {
+            let place = places[index]
+            // A full broker wins over a second replica in a rack, so that the controller refuses the
+            // partition.
+            var drawbacks = place.allReplicas >= place.replicaLimit ? 1 : 0
+            if racks.contains(place.rack) { drawbacks += 2 }
+            if place.isInactive { drawbacks += 4 }
+            let first = chosen.isEmpty ? place.topicLeaders : shared.isEmpty ? 0 : shared[index]
+            let leaders = chosen.isEmpty ? place.allLeaders : 0
+            let key: Key = (drawbacks, first, place.topicReplicas, leaders, place.allReplicas, place.rank)
+            if key < bestKey, !chosen.contains(place.id) { (best, bestKey) = (index, key) }
+        }
+        return best
+    }
+
     /// Chooses the second replica, which leads if the first fails, so that failover is spread over brokers.
     private func withBestSuccessor(_ replicas: [Int32]) -> [Int32] {
-        guard let leader = places.first(where: { $0.id == replicas.first }) else { return replicas }
-        func key(_ replica: Int32) -> [UInt64] {
-            let place = places.first { $0.id == replica }
-            return [
-                place?.isInactive ?? true ? 1 : 0, UInt64(leader.topicSuccessors[replica] ?? 0),
-                place?.rank ?? .max,
-            ]
+        guard replicas.count > 2, let leader = position(of: replicas[0]) else { return replicas }
+        let successors = followers[leader]?.successors ?? [:]
+        func key(_ replica: Int32) -> (Int, Int, UInt64) {
+            let place = position(of: replica).map { places[$0] }
+            return (place?.isInactive ?? true ? 1 : 0, successors[replica] ?? 0, place?.rank ?? .max)
         }
-        let best = replicas.indices.dropFirst().min { left, right in
-            key(replicas[left]).lexicographicallyPrecedes(key(replicas[right]))
-        }
+        let best = replicas.indices.dropFirst().min { key(replicas[$0]) < key(replicas[$1]) }
         var result = replicas
-        if let best { result.insert(result.remove(at: best), at: 1) }
+        if let best, best > 1 { result.insert(result.remove(at: best), at: 1) }
         return result
     }
 
-    private mutating func note(_ replicas: [Int32]) {
-        count(replicas) { $0 += 1 }
-        countAll(replicas) { $0 += 1 }
-    }
-
-    private mutating func forget(_ replicas: [Int32]) {
-        count(replicas) { $0 -= 1 }
-        countAll(replicas) { $0 -= 1 }
-    }
-
-    private mutating func count(_ replicas: [Int32], _ change: (inout Int) -> Void) {
-        for index in places.indices {
-            guard let position = replicas.firstIndex(of: places[index].id) else { continue }
-            change(&places[index].topicReplicas)
-            if position > 0 { continue }
-            change(&places[index].topicLeaders)
-            for follower in replicas.dropFirst() {
-                change(&places[index].topicFollowers[follower, default: 0])
-            }
-            if replicas.count > 1 { change(&places[index].topicSuccessors[replicas[1], default: 0]) }
+    /// Adds a partition to the counts of the current topic and of all topics, or subtracts it.
+    private mutating func count(_ replicas: [Int32], inTopic: Int, inAll: Int) {
+        for replica in replicas {
+            guard let index = position(of: replica) else { continue }
+            places[index].topicReplicas += inTopic
+            places[index].allReplicas += inAll
         }
-    }
-
-    private mutating func countAll(_ replicas: [Int32], _ change: (inout Int) -> Void) {
-        for index in places.indices {
-            guard let position = replicas.firstIndex(of: places[index].id) else { continue }
-            change(&places[index].allReplicas)
-            if position == 0 { change(&places[index].allLeaders) }
+        guard let leader = replicas.first.flatMap(position) else { return }
+        places[leader].topicLeaders += inTopic
+        places[leader].allLeaders += inAll
+        guard replicas.count > 1 else { return }
+        var own = followers.removeValue(forKey: leader) ?? Followers(counts: places.map { _ in 0 })
+        for follower in replicas.dropFirst() {
+            if let index = position(of: follower) { own.counts[index] += inTopic }
         }
+        own.successors[replicas[1], default: 0] += inTopic
+        followers[leader] = own
     }
 
-    /// The broker's rack. A broker without a rack counts as a rack of its own.
-    private func rackName(_ place: Place) -> String { place.rack ?? "\u{0}\(place.id)" }
-
-    /// The sort key for choosing the next replica: the broker with the lexicographically smallest key wins.
-    private func key(_ place: Place, after chosen: [Int32], _ racks: NameSet) -> [UInt64] {
-        let counts: [Int]
-        if let leader = chosen.first {
-            let followers = places.first { $0.id == leader }?.topicFollowers ?? [:]
-            counts = [followers[place.id] ?? 0, place.topicReplicas, place.allReplicas]
-        } else {
-            counts = [place.topicLeaders, place.topicReplicas, place.allLeaders, place.allReplicas]
-        }
-        // A full broker wins over a second replica in a rack, so that the controller refuses the partition.
-        let drawbacks: [UInt64] = [
-            place.isInactive ? 1 : 0, racks.contains(rackName(place)) ? 1 : 0,
-            place.allReplicas >= place.replicaLimit ? 1 : 0,
-        ]
-        return drawbacks + counts.map { UInt64($0) } + [place.rank]
-    }
-
-    private func leaderKey(_ replica: Int32) -> [UInt64] {
-        guard let place = places.first(where: { $0.id == replica }) else { return [.max] }
-        return [place.isInactive ? 1 : 0, UInt64(place.topicLeaders), UInt64(place.allLeaders), place.rank]
+    private func leaderKey(_ replica: Int32) -> (Int, Int, Int, UInt64) {
+        guard let place = position(of: replica).map({ places[$0] }) else { return (.max, 0, 0, 0) }
+        return (place.isInactive ? 1 : 0, place.topicLeaders, place.allLeaders, place.rank)
     }
 }
