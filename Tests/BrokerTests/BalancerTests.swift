@@ -40,6 +40,17 @@ struct BalancerTests {
                 && broker.bytes > 0)
     }
 
+    @Test("a full broker is active, and its status names the limit")
+    func fullBroker() throws {
+        let node = try TestNode([("num.partitions", "4"), ("dmq.broker.partitions.max", "4")])
+        try node.client().metadata(["events"])
+        let found = try status(node) { $0.brokers.first?.replicaCount == 4 }
+        let broker = try #require(found.brokers.first)
+        #expect(broker.state == "active")
+        #expect(
+            broker.detail == "takes no more replicas: it has 4 of 4 partitions (dmq.broker.partitions.max)")
+    }
+
     @Test("a drain that has nowhere to go says so, until it is ended")
     func blockedDrain() throws {
         let node = try TestNode()

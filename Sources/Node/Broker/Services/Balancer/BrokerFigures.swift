@@ -3,6 +3,7 @@ internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
+internal import RaftController
 internal import RecordFormat
 
 /// What each broker holds now, and what it will hold when the plan and the moves in flight are complete.
@@ -12,12 +13,14 @@ struct BrokerFigures {
     private(set) var placedByHandCount = 0
     private(set) var hasMovesInFlight: Bool
 
-    init(_ survey: ClusterSurvey, _ states: [BrokerState], filling: Set<Int32>, _ settings: BalancerSettings)
-    {
+    init(
+        _ survey: ClusterSurvey, _ states: [BrokerState], filling: Set<Int32>, _ limit: PartitionLimit,
+        _ settings: BalancerSettings
+    ) {
         self.survey = survey
         hasMovesInFlight = !survey.reports.insideMoves.isEmpty
         for broker in states {
-            let (state, detail) = describe(broker, isFilling: filling.contains(broker.id), settings)
+            let (state, detail) = describe(broker, isFilling: filling.contains(broker.id), limit, settings)
             brokers[broker.id] = BalanceResponse.Broker(
                 brokerID: broker.id, rack: broker.rack, state: state.rawValue, detail: detail,
                 isDraining: broker.drain != nil)
@@ -84,7 +87,7 @@ struct BrokerFigures {
     }
 
     private func describe(
-        _ broker: BrokerState, isFilling: Bool, _ settings: BalancerSettings
+        _ broker: BrokerState, isFilling: Bool, _ limit: PartitionLimit, _ settings: BalancerSettings
     ) -> (BalancedBrokerState, String?) {
         if case .absent(let milliseconds) = broker.presence {
             let isLost = settings.lostMilliseconds.map { milliseconds >= $0 } ?? false
@@ -104,6 +107,10 @@ struct BrokerFigures {
         case nil: break
         }
         if survey.avoided.contains(broker.id) { return (.cordoned, "a copy to it has stalled recently") }
+        // The planner treats a full broker as cordoned, but there is no cordon that a user could end.
+        if limit.isFull(broker.id), survey.image.brokers[broker.id].map(survey.image.isCordoned) == false {
+            return (.active, limit.warning(for: broker.id).map { "takes no more replicas: \($0)" })
+        }
         if broker.isRelieved, probation == nil, !broker.isCordoned {
             return (.active, "not filled, because replicas were moved off it by hand; --release ends that")
         }

@@ -52,7 +52,7 @@ struct ClusterSurvey: Sendable {
                 move, before: partition.replicas, leader: partition.leader,
                 byteCount: load.copyByteCount(leader: partition.leader))
         }
-        var figures = BrokerFigures(self, cluster.brokers, filling: plan.filling, settings)
+        var figures = BrokerFigures(self, cluster.brokers, filling: plan.filling, limit, settings)
         for topic in topics { figures.count(topic) }
         for entry in entries { figures.count(entry) }
         return Outlook(plan, entries: entries, figures, lostMilliseconds: settings.lostMilliseconds)
