@@ -133,11 +133,12 @@ enum FixtureError: Error { case noAnswer }
 final class RecordingObserver: MetadataObserver {
     var image = MetadataImage()
     private(set) var updates: [MetadataUpdate] = []
+    var keepsUpdates = true
     var onUpdate: ((MetadataUpdate) -> Void)?
 
     func metadataAdvanced(_ update: MetadataUpdate) {
         image.apply(update)
-        updates.append(update)
+        if keepsUpdates { updates.append(update) }
         onUpdate?(update)
     }
 

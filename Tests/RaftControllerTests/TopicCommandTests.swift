@@ -169,4 +169,22 @@ struct TopicCommandTests {
         #expect(leaders.count { $0 == 1 } == 4)
         #expect(try grow(20_000) == .policyViolation)
     }
+
+    @Test("a repeated request recognizes its own topics, and no others")
+    func repeatedCreation() throws {
+        var image = try brokersImage(1)
+        func create(_ names: String..., token: UInt64?, seed: UInt64) throws -> [CreateTopics.CreatedTopic?] {
+            var command = CreateTopics(topics: names.map { .init(name: $0, configuration: ["x": "1"]) })
+            command.retryToken = token
+            return try image.run(command, seed: seed).map { try? $0.result.get() }
+        }
+        _ = try create("b", token: nil, seed: 1)
+        let first = try create("a", "b", token: 77, seed: 2)
+        #expect(first.map { $0 != nil } == [true, false])
+        #expect(try create("a", "b", token: 77, seed: 3) == first)
+        #expect(try create("a", "b", token: 78, seed: 4) == [nil, nil])
+        _ = try image.run(DeleteTopics(topics: [.name("a")]))
+        let again = try #require(try create("a", "b", token: 77, seed: 5)[0])
+        #expect(again.id != first[0]?.id)
+    }
 }

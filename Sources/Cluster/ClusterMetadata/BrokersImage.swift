@@ -116,7 +116,11 @@ public struct BrokerImage: Equatable, Sendable {
 
 /// All registered brokers.
 public struct BrokersImage: Equatable, Sendable {
-    private var brokers: [Int32: BrokerImage] = [:]
+    private var brokers: [Int32: BrokerImage] = [:] {
+        didSet { demotedIDs = brokers.values.filter { !$0.standing.entries.isEmpty }.map(\.id).sorted() }
+    }
+    /// The brokers that have demotions. Each election asks for them many times, and there are seldom any.
+    private(set) var demotedIDs: [Int32] = []
 
     public var count: Int { brokers.count }
     public subscript(id: Int32) -> BrokerImage? { brokers[id] }

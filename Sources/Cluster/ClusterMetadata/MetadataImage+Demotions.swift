@@ -12,7 +12,7 @@ extension MetadataImage {
     /// The condition of a broker's replica in a log directory.
     /// - Parameter directory: nil or a reserved ID if it is not known.
     public func condition(of brokerID: Int32, in directory: DirectoryID?) -> ReplicaCondition {
-        guard let broker = brokers[brokerID], !broker.standing.entries.isEmpty else { return .healthy }
+        guard brokers.demotedIDs.contains(brokerID), let broker = brokers[brokerID] else { return .healthy }
         guard let directory, !directory.isReserved else {
             return broker.standing.condition(in: broker.directories)
         }

@@ -80,8 +80,14 @@ public struct MetadataImage: Equatable, Sendable {
 
     /// Applies a record to the image in place.
     public mutating func apply(_ record: MetadataRecord) throws(MetadataImageError) {
-        var delta = MetadataDelta()
-        try apply(record, noting: &delta)
+        // For the most frequent records, a delta would cost more than the change.
+        switch record {
+        case .partition(let record): _ = try topics.set(record)
+        case .partitionChange(let record): try topics.change(record)
+        default:
+            var delta = MetadataDelta()
+            try apply(record, noting: &delta)
+        }
     }
 
     /// Applies a record to the image in place, and adds its changes to `delta`. After an error the image is

@@ -39,6 +39,9 @@ public struct TopicsImage: Equatable, Sendable {
     /// All topics, sorted by name.
     public var sortedByName: [TopicImage] { topics.values.sorted { $0.name < $1.name } }
 
+    /// The IDs of all topics, in ascending order.
+    public var sortedIDs: [TopicID] { topics.keys.sorted() }
+
     public subscript(id: TopicID) -> TopicImage? { topics[id] }
 
     public subscript(name: String) -> TopicImage? { ids[name].flatMap { topics[$0] } }
@@ -132,6 +135,7 @@ public struct TopicsImage: Equatable, Sendable {
             throw .unknownPartition(record.topicID, record.partitionID)
         }
         // Update `replicaCounts` only if the replica list changes. Most changes affect only leader or ISR.
+        if record.replicas == nil { return topics.values[place].partitions[number].apply(record) }
         let before = topics.values[place].partitions[number]
         topics.values[place].partitions[number].apply(record)
         let after = topics.values[place].partitions[number]

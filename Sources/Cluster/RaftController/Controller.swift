@@ -9,9 +9,9 @@ public import RecordFormat
 /// node leads the quorum, it also executes commands, such as creating a topic, by appending records.
 ///
 /// All calls and callbacks run on the one lane (thread) that owns the controller. A command is validated
-/// immediately, against metadata that include uncommitted records. All commands from one iteration of the
-/// event loop share one disk sync. When records commit, the controller first updates `image`, then notifies
-/// the observers, then completes the commands.
+/// against metadata that include uncommitted records. All commands from one iteration of the event loop share
+/// one disk sync. When records commit, the controller first updates `image`, then notifies the observers,
+/// then completes the commands. Work that exceeds the `TurnBudget` continues in `tick`.
 public final class Controller {
     public let configuration: ControllerConfiguration
     /// The limits and defaults for future commands; initially those of `configuration`.
@@ -24,6 +24,8 @@ public final class Controller {
     private(set) var pendingImage = MetadataImage()
     private(set) var committed = LoadedMetadata()
     private var pending: [Pending] = []
+    private lazy var commands = CommandQueue(self)
+    let budget: TurnBudget
     let quorum: QuorumDriver
     /// Receives the Raft requests of other nodes, and sends this node's.
     public let endpoint: QuorumEndpoint
@@ -42,8 +44,8 @@ public final class Controller {
     /// Whether this process has been the active controller, and so has replayed its whole log.
     private(set) var hasBeenActive = false
     private(set) lazy var sessions = SessionKeeper(self, timeSource: timeSource)
-    /// The highest commit offset that Raft has reported. It is ahead of `committedOffset` while records are
-    /// being delivered to observers.
+    /// The highest commit offset that Raft has reported. It is ahead of `committedOffset` until all records
+    /// are delivered to observers.
     private var reportedOffset = Offset.zero
     private var isDelivering = false
 
@@ -78,26 +80,14 @@ public final class Controller {
         self.timeSource = timeSource
         generator = SeededGenerator(seed: seed)
         self.logger = logger.named("controller")
-        let replica = ReplicaKey(
-            id: configuration.nodeID, directoryID: configuration.directoryID.map(RaftDirectoryID.init))
-        let voters = Quorum(configuration.voters)
-        let own = Voter(
-            key: ReplicaKey(id: configuration.nodeID),
-            endpoints: configuration.endpoints.isEmpty
-                ? voters.voter(configuration.nodeID)?.endpoints ?? []
-                : configuration.endpoints.map { VoterEndpoint($0) })
         quorum = QuorumDriver(
-            log: log,
-            member: QuorumMember(
-                replica: replica,
-                configuredVoters: voters.voters.isEmpty && configuration.bootstrapNodes.isEmpty
-                    ? Quorum([own]) : voters,
-                raft: RaftConfiguration(configuration.times, bootstrapNodes: configuration.bootstrapNodes)),
+            log: log, member: configuration.member,
             timeSource: timeSource, generator: SeededGenerator(seed: generator.next()), logger: logger)
+        budget = TurnBudget(itemsPerTurn: configuration.itemsPerTurn, quorum, timeSource)
         endpoint = QuorumEndpoint(
             wire: QuorumWire(
                 clusterID: configuration.clusterID, nodeID: configuration.nodeID,
-                endpoints: own.endpoints, directoryID: configuration.directoryID),
+                endpoints: configuration.ownVoter.endpoints, directoryID: configuration.directoryID),
             listenerName: configuration.listenerName,
             driver: quorum, timeSource: timeSource, logger: logger)
         quorum.messenger = endpoint
@@ -116,15 +106,19 @@ public final class Controller {
         }
         if let other = endpoint.nextDeadlineNanoseconds { deadline = min(deadline ?? other, other) }
         if let other = nextVoterDeadline { deadline = min(deadline ?? other, other) }
-        return deadline
+        let hasWork = budget.isSpent || commands.canResume || hasUndelivered
+        return hasWork ? min(deadline ?? .max, budget.nextTurn) : deadline
     }
 
     /// Handles expired timers: those of Raft, of waiting quorum requests and of voter changes.
     public func tick() {
+        budget.beginTurn()
         repair.tick()
         quorum.tick()
         endpoint.expire()
         tickVoters()
+        deliverCommitted()
+        commands.resume()
     }
 
     /// Whether this node is the active controller.
@@ -197,20 +191,19 @@ public final class Controller {
         state = .active
         hasBeenActive = true
         quorum.namesDisksByItself = !image.isAdoptedFromKafka
-        var own: [Decision<Void>] = []
-        if committed.transaction.isOpen {
-            own.append(Decision((), records: [.abortTransaction(AbortTransactionRecord())]))
-        }
-        if image.isEmpty { own.append(Decision((), records: bootstrapRecords)) }
-        own.append(Decision((), records: newDisks.endsOfFilledVacancies))
+        var own: [[MetadataRecord]] = []
+        if committed.transaction.isOpen { own.append([.abortTransaction(AbortTransactionRecord())]) }
+        if image.isEmpty { own.append(bootstrapRecords) }
+        own.append(newDisks.endsOfFilledVacancies)
         // Add the cluster-wide min.insync.replicas if it is missing. Eligible leader replicas need it, but
         // earlier dmq releases enabled them without setting it.
-        own.append(
-            Decision((), records: ClusterMinimum.records(following: [], image, policy), isAtomic: false))
-        for decision in own {
-            do { try append(decision) { _ in } } catch {
-                logger.log(.error, "controller activation failed", [LogField("reason", error)])
-            }
+        let minimum = ClusterMinimum.records(following: [], image, policy)
+        let count = configuration.itemsPerTurn
+        own += stride(from: 0, to: minimum.count, by: count).map { Array(minimum[$0...].prefix(count)) }
+        do throws(QuorumRefusal) {
+            for batch in own where !batch.isEmpty { try append(batch) { _ in } }
+        } catch {
+            logger.log(.error, "controller activation failed", [LogField("reason", error)])
         }
         tellOfLeadership()
     }
@@ -221,29 +214,47 @@ public final class Controller {
     /// or the refusal, after all records that the decision depends on are committed. After
     /// `kafkaStorageError` it is unknown whether the command took effect.
     ///
-    /// - Parameter decided: called immediately with the uncommitted result. Not called if the controller
-    ///   cannot decide commands at present.
+    /// - Parameter decided: called with the uncommitted result, possibly in a later turn. It must not submit
+    ///   commands. Not called if the controller cannot decide commands at present.
     public func submit<Command: ControllerCommand>(
-        _ command: Command, decided: (Result<Command.Outcome, CommandRefusal>) -> Void = { _ in },
+        _ command: Command, decided: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void = { _ in },
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
         if case .standby = state, quorum.resume() { try? quorum.syncNow() }
         if let session = (command as? any SessionCommand)?.session { sessions.hear(session) }
+        if isActive, commands.count > 0, let outcome = command.outcomeWithoutWaiting(image) {
+            decided(.success(outcome))
+            return completion(.success(outcome))
+        }
         if let refusal = refusalOfAll { return completion(.failure(refusal)) }
+        commands.add(
+            CommandQueue.Entry(
+                decide: { [unowned self] in decide(command, $0, decided, completion) },
+                refuse: { completion(.failure($0)) }))
+    }
+
+    private func decide<Command: ControllerCommand>(
+        _ command: Command, _ scan: PartitionScan,
+        _ decided: (Result<Command.Outcome, CommandRefusal>) -> Void,
+        _ completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
+    ) -> CommandQueue.Write? {
         var context = DecisionContext(
             nextOffset: quorum.endOffset, now: Timestamp(timeSource.wallClockMilliseconds()),
             policy: policy, kraftVersion: quorum.kraftVersion, generator: generator)
         context.hasKafkaNode = kafkaNode != nil
+        context.scan = scan
         let decision: Decision<Command.Outcome>
         do {
             decision = try command.decide(pendingImage, &context)
+            if scan.isPaused { return nil }
             try checkFitsKafka(decision)
             if decision.raisesKRaftVersion { try raiseKRaftVersion() }
         } catch {
             generator = context.generator
             decided(.failure(error))
             // The refusal may depend on uncommitted records, so report it only after they are committed.
-            return settle(command) { completion(.failure($0 ?? error)) }
+            settle(command) { completion(.failure($0 ?? error)) }
+            return CommandQueue.Write()
         }
         generator = context.generator
         let outcome = decision.outcome
@@ -251,12 +262,8 @@ public final class Controller {
         let finish: (CommandRefusal?) -> Void = { failure in
             completion(failure.map { .failure($0) } ?? .success(outcome))
         }
-        if decision.records.isEmpty { return settle(command, finish) }
-        do {
-            try append(decision, finish)
-        } catch {
-            finish(CommandRefusal(error))
-        }
+        if decision.records.isEmpty { settle(command, finish) }
+        return CommandQueue.Write(records: decision.records[...], isAtomic: decision.isAtomic, finish: finish)
     }
 
     /// The error that every command gets while the controller is inactive, failed or overloaded; else nil.
@@ -266,10 +273,11 @@ public final class Controller {
         case .standby: return CommandRefusal(.notController, quorum.describedLeader)
         case .failed(let reason): return Self.refusal(because: reason)
         case .active:
-            if pending.count < configuration.maximumPendingCount { return nil }
+            let count = pending.count + commands.count
+            if count < configuration.maximumPendingCount { return nil }
             return CommandRefusal(
                 .throttlingQuotaExceeded,
-                "\(pending.count) changes of the metadata wait for the disk; try again later")
+                "\(count) changes of the metadata wait for the disk; try again later")
         }
     }
 
@@ -290,34 +298,15 @@ public final class Controller {
         pending.append(Pending(endOffset: offset, records: [], finish: finish))
     }
 
-    /// Appends a decision's records: as one batch, or as several where they need not be atomic.
-    func append<Outcome>(
-        _ decision: Decision<Outcome>, _ finish: @escaping (CommandRefusal?) -> Void
-    ) throws(QuorumRefusal) {
-        let version = pendingImage.metadataVersion
-        let batchCount = decision.isAtomic ? decision.records.count : Self.recordsPerBatch
-        var start = 0
-        while start < decision.records.count {
-            let end = min(start + batchCount, decision.records.count)
-            let part = Array(decision.records[start..<end])
-            let isLast = end == decision.records.count
-            let endOffset: Offset
-            do {
-                endOffset = try quorum.propose(part, version: version)
-            } catch {
-                // The batches that were appended before this error stay in the log and may commit. A later
-                // command or a restart makes the remaining changes.
-                throw error
-            }
-            for record in part { applyToPending(record) }
-            pending.append(
-                Pending(endOffset: endOffset, records: part, finish: isLast ? finish : { _ in }))
-            start = end
-        }
+    /// Appends records as one batch.
+    func append(_ records: [MetadataRecord], _ finish: @escaping (CommandRefusal?) -> Void)
+        throws(QuorumRefusal)
+    {
+        let endOffset = try quorum.propose(records, version: pendingImage.metadataVersion)
+        for record in records { applyToPending(record) }
+        pending.append(Pending(endOffset: endOffset, records: records, finish: finish))
+        budget.spend(records.count)
     }
-
-    /// The maximum records per batch when a decision that is not atomic is split into batches.
-    static let recordsPerBatch = 1000
 
     private func applyToPending(_ record: MetadataRecord) {
         do {
@@ -359,40 +348,53 @@ public final class Controller {
     private func fail(_ lost: [Pending], _ refusal: CommandRefusal) {
         pending.removeAll()
         for command in lost { command.finish(refusal) }
+        commands.refuseAll(refusal)
     }
 }
 
 extension Controller: QuorumDriverDelegate {
     func quorumCommitted(upTo offset: Offset) {
         reportedOffset = max(reportedOffset, offset)
+        deliverCommitted()
+    }
+
+    private var hasUndelivered: Bool { committedOffset < reportedOffset && isRunning }
+
+    private func deliverCommitted() {
         // This function can be re-entered, because the callbacks that it runs may sync the log. The nested
-        // call only stores the offset, and the loop of the outer call applies the records.
+        // call does nothing, and the loop of the outer call applies the records.
         if isDelivering { return }
         isDelivering = true
-        while committedOffset < reportedOffset, failure == nil { deliver(upTo: reportedOffset) }
+        while hasUndelivered, !budget.isSpent { deliver(upTo: reportedOffset) }
         isDelivering = false
     }
 
-    private func deliver(upTo end: Offset) {
+    /// Applies whole batches, until they reach `limit` or use up the budget.
+    private func deliver(upTo limit: Offset) {
+        let enough = Offset(committedOffset.rawValue.addingSaturated(Int64(budget.remaining)))
         var records: [MetadataRecord] = []
         var delta = MetadataDelta()
         var done: [Pending] = []
         if case .active = state {
+            let end = min(pending.first { $0.endOffset >= enough }?.endOffset ?? limit, limit)
             let count = pending.firstIndex { $0.endOffset > end } ?? pending.count
             done = Array(pending.prefix(count))
             pending.removeFirst(count)
             records = applyCommittedWrites(done, upTo: end, noting: &delta)
         } else {
             do {
-                try quorum.log.replay(into: &committed, upTo: end, noting: &delta) { records.append($0) }
+                try quorum.log.replay(into: &committed, upTo: limit, pausingAt: enough, noting: &delta) {
+                    records.append($0)
+                }
             } catch {
                 // The batches before the error are applied, and observers must hear of them.
                 reportedOffset = committedOffset
-                quorum.replayFailed(error, at: committedOffset)
+                quorum.replayFailed(error)
                 if failure != nil { return }
             }
         }
         let offset = committedOffset
+        budget.spend(records.count)
         if delta.changesCredentials { protectCredentials() }
         if records.isEmpty {
             for entry in observers { entry.observer?.quorumAdvanced(to: offset) }
@@ -405,7 +407,7 @@ extension Controller: QuorumDriverDelegate {
         }
         for command in done { command.finish(nil) }
         lookAtOwnEntry()
-        if case .standby = state, quorum.isLeader, quorum.hasCommittedItsEpoch { activate() }
+        if case .standby = state, quorum.isLeader, quorum.hasCommittedItsEpoch, !hasUndelivered { activate() }
     }
 
     /// Applies the committed records of this leader's own commands from memory, without reading the log.
@@ -457,6 +459,8 @@ extension Controller: QuorumDriverDelegate {
     }
 
     func quorumLeft(becauseOf damage: String) {
+        // The log may lose the undelivered records. Raft reports them again.
+        reportedOffset = committedOffset
         quorumRoleChanged(isLeader: false, epoch: epoch, leaderID: nil)
         repair.noteDamage(damage)
     }
@@ -464,6 +468,7 @@ extension Controller: QuorumDriverDelegate {
     func quorumRegainedRecords() { repair.noteWhole() }
 
     func quorumLost(because reason: String) {
+        reportedOffset = committedOffset
         logger.log(
             .error, "metadata changes lost",
             [LogField("count", pending.count), LogField("reason", reason)])

@@ -14,6 +14,10 @@ public protocol ControllerCommand: Sendable {
     /// deposed leader could respond from stale metadata.
     var isLinearizable: Bool { get }
 
+    /// The outcome, if the committed metadata suffice for it and the command changes nothing. While other
+    /// commands wait for their turn, such a command overtakes them.
+    func outcomeWithoutWaiting(_ image: MetadataImage) -> Outcome?
+
     /// Returns the records to append and the command's outcome.
     /// - Throws: if the whole command is refused. Then nothing is written.
     func decide(
@@ -23,6 +27,8 @@ public protocol ControllerCommand: Sendable {
 
 extension ControllerCommand {
     public var isLinearizable: Bool { false }
+
+    public func outcomeWithoutWaiting(_ image: MetadataImage) -> Outcome? { nil }
 }
 
 /// Why a command was refused: a Kafka error code, and a message with the problem and its remedy.
@@ -129,6 +135,8 @@ public struct DecisionContext {
     public let kraftVersion: Int16
     /// Whether Kafka runs a node, so that records of dmq's own cannot be stored.
     var hasKafkaNode = false
+    /// Lets one search of all partitions take several turns.
+    var scan: PartitionScan?
     /// The source of randomness for new IDs and for breaking ties.
     public var generator: SeededGenerator
 
@@ -147,9 +155,10 @@ public struct DecisionContext {
     mutating func newID() -> UniqueID { UniqueID(high: generator.next(), low: generator.next()) }
 
     /// Returns a random topic ID that is neither reserved nor in use.
-    mutating func newTopicID(_ topics: TopicsImage) -> TopicID {
+    /// - Parameter mark: the low half of the ID; nil for a random one.
+    mutating func newTopicID(_ topics: TopicsImage, mark: UInt64? = nil) -> TopicID {
         while true {
-            let id = TopicID(newID())
+            let id = TopicID(UniqueID(high: generator.next(), low: mark ?? generator.next()))
             // An ID with a leading dash would look like an option on a command line.
             if !id.isReserved, topics[id] == nil, !id.description.hasPrefix("-") { return id }
         }

@@ -34,10 +34,27 @@ public struct ControllerConfiguration: Sendable {
     public var snapshotMilliseconds: Int64 = 3_600_000
     /// The maximum number of commands that wait for their commit. More are refused, which bounds memory.
     public var maximumPendingCount = 10_000
+    /// The records and partitions that the controller handles before its lane does other work.
+    var itemsPerTurn = 1000
 
     public init(nodeID: Int32, policy: CommandPolicy) {
         self.nodeID = nodeID
         self.policy = policy
+    }
+
+    /// This node as a voter without a directory ID.
+    var ownVoter: Voter {
+        Voter(
+            key: ReplicaKey(id: nodeID),
+            endpoints: endpoints.isEmpty
+                ? Quorum(voters).voter(nodeID)?.endpoints ?? [] : endpoints.map { VoterEndpoint($0) })
+    }
+
+    var member: QuorumMember {
+        QuorumMember(
+            replica: ReplicaKey(id: nodeID, directoryID: directoryID.map(RaftDirectoryID.init)),
+            configuredVoters: voters.isEmpty && bootstrapNodes.isEmpty ? Quorum([ownVoter]) : Quorum(voters),
+            raft: RaftConfiguration(times, bootstrapNodes: bootstrapNodes))
     }
 }
 

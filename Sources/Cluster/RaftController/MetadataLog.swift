@@ -222,17 +222,20 @@ public final class MetadataLog {
     }
 
     /// Applies the log's records from `metadata.endOffset` up to `end` to `metadata`. They must already be
-    /// written to the file.
+    /// written to the file. No batch is begun at or after `pause`.
     /// - Parameter applied: called with each applied record, in order. Records of a transaction are applied
     ///   when the transaction ends.
     func replay(
-        into metadata: inout LoadedMetadata, upTo end: Offset, noting delta: inout MetadataDelta,
+        into metadata: inout LoadedMetadata, upTo end: Offset, pausingAt pause: Offset? = nil,
+        noting delta: inout MetadataDelta,
         applied: (MetadataRecord) -> Void = { _ in }
     ) throws(MetadataLogError) {
         try Self.mapping(log.path) {
             let decompressor = Decompressor()
             let first = metadata.endOffset
-            try forEachBatch(from: first, below: end, beginsWithBatch: metadata.endsWithBatch) {
+            try forEachBatch(
+                from: first, below: min(pause ?? end, end), beginsWithBatch: metadata.endsWithBatch
+            ) {
                 buffer, header in
                 let batch = buffer.bytes(0..<header.byteCount)
                 metadata.lastTimestamp = max(metadata.lastTimestamp, header.maxTimestamp)

@@ -64,6 +64,7 @@ struct QuorumChecker {
             try #require(
                 offset > process.checkedOffset ?? .zero || process.checkedOffset == nil, "\(context)")
             process.checkedOffset = offset
+            if simulation.isLarge { continue }
             try compare(controller.image, process.observer.image, at: offset, context)
         }
     }

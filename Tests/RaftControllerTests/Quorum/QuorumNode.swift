@@ -204,6 +204,7 @@ final class QuorumNode: QuorumPeers {
         isKilled = false
         let process = try Process(self, seed: simulation.generator.next())
         self.process = process
+        process.observer.keepsUpdates = false
         try process.controller.start()
         process.observer.image = process.controller.observe(process.observer)
     }
@@ -279,8 +280,9 @@ final class QuorumNode: QuorumPeers {
                 .map(QuorumNode.settingsID)
             configuration.endpoints = QuorumSimulation.voter(node.id, port: node.port).endpoints
             configuration.snapshotByteCount = simulation.snapshotByteCount
+            configuration.itemsPerTurn = simulation.itemsPerTurn
             var settings = MetadataLog.settings
-            settings.segmentByteCount = 8000
+            settings.segmentByteCount = simulation.isLarge ? 16 << 20 : 8000
             settings.fileDeleteDelayMilliseconds = 0
             let log = try MetadataLog(
                 in: manager, settings: settings, onLoss: .fetch(configuration), logger: logger)

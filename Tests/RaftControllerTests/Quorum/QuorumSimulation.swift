@@ -33,6 +33,12 @@ final class QuorumSimulation {
     /// No operator changes the voters or their addresses.
     var keepsVoters = false
     private var hasOperator: Bool { diskVictim == nil && !keepsVoters }
+    /// With half of the seeds it is so small that faults meet commands and records that wait for their turn.
+    lazy var itemsPerTurn = seed % 2 == 0 ? 3 : 1000
+    /// The metadata are too large for small segments, and for a comparison after each step.
+    var isLarge = false
+    /// Wraps all work of a node, to measure it.
+    var measure: (QuorumNode, () throws -> Void) throws -> Void = { try $1() }
     var checker = QuorumChecker()
     let clients: QuorumClients
     /// Optional simulated clients of sessions, leases and keys.
@@ -109,7 +115,7 @@ final class QuorumSimulation {
             if node.pausedUntil > now {
                 held.append(message)
             } else {
-                try node.receive(message)
+                try measure(node) { try node.receive(message) }
             }
         }
         for message in held { underWay.add(message, at: milliseconds + 1) }
@@ -182,7 +188,7 @@ final class QuorumSimulation {
         if happens(1, in: 700 * mildness) { fallApart() }
         if isCalm || generator.chance(1, in: 400) { blocked = [] }
         if hasOperator, happens(1, in: 250) { changeVoters() }
-        for node in nodes where node.pausedUntil <= now { try step(node) }
+        for node in nodes where node.pausedUntil <= now { try measure(node) { try step(node) } }
         try checker.check(self)
     }
 

@@ -44,15 +44,14 @@ public struct BalanceLeaders: ControllerCommand {
     ) throws(CommandRefusal) -> Decision<Outcome> {
         let owed: Set<Int32> =
             restored.map { [$0] } ?? (restoresPreferredLeaders ? brokersOwedLeaderships(image) : [])
-        let changes = PartitionChanges.find(image, context.policy) { partition in
+        let elections = PartitionChanges.find(
+            image, context.policy, context.scan, electionLimit: Self.maximumCount + 1
+        ) { partition in
             partition.leader == PartitionImage.noLeader || !partition.removingReplicas.isEmpty
                 || Self.isMisplaced(partition, owed)
         } _: { transition in
             transition.keepsLeader = true
             if Self.isMisplaced(transition.partition, owed) { transition.election = .preferred }
-        }
-        let elections = changes.filter { record in
-            if case .partitionChange(let change) = record { change.leader >= 0 } else { false }
         }
         var outcome = Outcome(
             count: min(elections.count, Self.maximumCount), hasMore: elections.count > Self.maximumCount)

@@ -15,6 +15,18 @@ struct BrokerDirectories {
     func records(
         of broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> [MetadataRecord] {
+        guard let change = change(of: broker, image) else { return [] }
+        let changes =
+            change.logDirs.isEmpty
+            ? []
+            : PartitionChanges.removing(broker.id, image, context) { partition in
+                partition.directory(of: broker.id).map(offline.contains) ?? false
+            }
+        return changes + [.brokerRegistrationChange(change)]
+    }
+
+    /// The change of the broker's registration; nil if there is none.
+    func change(of broker: BrokerImage, _ image: MetadataImage) -> BrokerRegistrationChangeRecord? {
         var change = BrokerRegistrationChangeRecord(brokerID: broker.id, brokerEpoch: broker.epoch)
         let unchanged = change
         let left = broker.directories.filter { !offline.contains($0) }
@@ -23,14 +35,7 @@ struct BrokerDirectories {
             let known = broker.directories.filter(cordoned.contains)
             if Set(known) != Set(broker.cordonedDirectories) { change.cordonedLogDirs = known }
         }
-        if change == unchanged { return [] }
-        let changes =
-            change.logDirs.isEmpty
-            ? []
-            : PartitionChanges.removing(broker.id, image, context.policy) { partition in
-                partition.directory(of: broker.id).map(offline.contains) ?? false
-            }
-        return changes + [.brokerRegistrationChange(change)]
+        return change == unchanged ? nil : change
     }
 
     /// Whether all of the broker's log directories have failed, so that it can serve no partition.

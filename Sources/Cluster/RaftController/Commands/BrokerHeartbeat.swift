@@ -46,6 +46,18 @@ public struct BrokerHeartbeat: ControllerCommand {
         self.wantsShutDown = wantsShutDown
     }
 
+    /// An active broker without news must not lose its session while the controller fences others.
+    public func outcomeWithoutWaiting(_ image: MetadataImage) -> Outcome? {
+        guard let broker = image.brokers[brokerID], broker.epoch == brokerEpoch, broker.isActive, !wantsFence,
+            !wantsShutDown, !directories.areAllGone(broker), directories.change(of: broker, image) == nil
+        else { return nil }
+        return Outcome(isFenced: false, mayShutDown: false)
+    }
+
+    private var directories: BrokerDirectories {
+        BrokerDirectories(offline: offlineDirectories, cordoned: cordonedDirectories)
+    }
+
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<Outcome> {
@@ -53,7 +65,6 @@ public struct BrokerHeartbeat: ControllerCommand {
         // A fenced broker may stop at once: it has already lost its leaderships and left the in-sync
         // replicas.
         if wantsShutDown, broker.isFenced { return Decision(Outcome(isFenced: true, mayShutDown: true)) }
-        let directories = BrokerDirectories(offline: offlineDirectories, cordoned: cordonedDirectories)
         if directories.areAllGone(broker) {
             return try FenceBroker(brokerID: brokerID).decide(image, &context)
         }
@@ -79,7 +90,7 @@ public struct BrokerHeartbeat: ControllerCommand {
     private func unfence(
         _ broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> Decision<Outcome> {
-        let changes = PartitionChanges.find(image, context.policy) { partition in
+        let changes = PartitionChanges.find(image, context.policy, context.scan) { partition in
             partition.leader == PartitionImage.noLeader && partition.replicas.contains(broker.id)
         } _: { transition in
             if broker.hasDirectory(of: transition.partition) { transition.arriving = broker.id }
@@ -95,7 +106,7 @@ public struct BrokerHeartbeat: ControllerCommand {
     private func shutDown(
         _ broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> Decision<Outcome> {
-        let changes = PartitionChanges.removing(broker.id, image, context.policy, keepsLeader: true)
+        let changes = PartitionChanges.removing(broker.id, image, context, keepsLeader: true)
         // If no leadership moves, the broker may stop now. Otherwise it must wait for its next heartbeat,
         // which gives the new leaders time to learn that they lead.
         let handsOver = changes.contains { record in

@@ -62,6 +62,10 @@ public struct CreateTopics: MutatingCommand {
     /// Only checks; creates nothing.
     public var validateOnly: Bool
     public var allowance: MutationAllowance?
+    /// A random number that is the same for all attempts of one forwarded request. It determines half of each
+    /// topic's ID, so any controller recognizes the topics of an attempt whose response was lost. The other
+    /// half stays random, so a topic that was deleted in between does not get its ID again.
+    public var retryToken: UInt64?
 
     public init(topics: [NewTopic], validateOnly: Bool = false) {
         self.topics = topics
@@ -80,7 +84,9 @@ public struct CreateTopics: MutatingCommand {
             image.openBrokers, holding: image.topics, within: limit, &context.generator)
         var state = Draft(image: image, limit: limit, allowance: validateOnly ? nil : allowance)
         var outcomes: [TopicOutcome] = []
+        var marks = retryToken.map { SeededGenerator(seed: $0) }
         for topic in topics {
+            let mark = marks?.next()
             guard let count = counts.removeValue(forKey: topic.name) else { continue }
             let before = (placer, state.limit)
             do throws(CommandRefusal) {
@@ -88,7 +94,11 @@ public struct CreateTopics: MutatingCommand {
                     throw CommandRefusal(
                         .invalidRequest, "topic \(TopicName.quoted(topic.name)) is named \(count) times")
                 }
-                let made = try create(topic, &state, &placer, &context)
+                if let made = earlierResult(topic.name, mark: mark, image) {
+                    outcomes.append(TopicOutcome(name: topic.name, result: .success(made)))
+                    continue
+                }
+                let made = try create(topic, mark: mark, &state, &placer, &context)
                 outcomes.append(TopicOutcome(name: topic.name, result: .success(made)))
             } catch {
                 (placer, state.limit) = before
@@ -124,8 +134,16 @@ public struct CreateTopics: MutatingCommand {
         }
     }
 
+    private func earlierResult(_ name: String, mark: UInt64?, _ image: MetadataImage) -> CreatedTopic? {
+        guard let mark, let topic = image.topics[name], topic.id.rawValue.low == mark else { return nil }
+        return CreatedTopic(
+            id: topic.id, partitionCount: Int32(topic.partitions.count),
+            replicationFactor: Int16(clamping: topic.partitions.first?.replicas.count ?? 0),
+            configuration: image.configurations[.topic(name)])
+    }
+
     private func create(
-        _ topic: NewTopic, _ draft: inout Draft, _ placer: inout ReplicaPlacer,
+        _ topic: NewTopic, mark: UInt64?, _ draft: inout Draft, _ placer: inout ReplicaPlacer,
         _ context: inout DecisionContext
     ) throws(CommandRefusal) -> CreatedTopic {
         try checkName(topic.name, draft)
@@ -134,7 +152,7 @@ public struct CreateTopics: MutatingCommand {
             try TieringRules.checkUnused(folder, draft.image)
         }
         let assignments = try assignments(topic, draft.image, &placer, context)
-        let id = context.newTopicID(draft.image.topics)
+        let id = context.newTopicID(draft.image.topics, mark: mark)
         var records: [MetadataRecord] = [.topic(TopicRecord(name: topic.name, topicID: id))]
         for (key, value) in settings.sorted(by: { $0.key < $1.key }) {
             records.append(

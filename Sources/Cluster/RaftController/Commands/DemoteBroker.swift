@@ -28,7 +28,8 @@ public struct DemoteBroker: ControllerCommand {
         change.unknownTaggedFields = [BrokerStandingField.make(standing)]
         let record = MetadataRecord.brokerRegistrationChange(change)
         let id = brokerID
-        let changes = PartitionChanges.find(image.applying([record]), context.policy) { partition in
+        let changes = PartitionChanges.find(image.applying([record]), context.policy, context.scan) {
+            partition in
             partition.inSyncReplicas.contains(id) || partition.eligibleLeaders.contains(id)
         } _: { transition in
             transition.keepsLeader = true

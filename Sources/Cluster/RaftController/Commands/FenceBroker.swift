@@ -22,7 +22,7 @@ public struct FenceBroker: ControllerCommand {
         let record = BrokerRegistrationChangeRecord(
             brokerID: brokerID, brokerEpoch: broker.epoch, fenced: 1)
         return context.decision(
-            outcome, PartitionChanges.removing(brokerID, image, context.policy),
+            outcome, PartitionChanges.removing(brokerID, image, context),
             last: .brokerRegistrationChange(record))
     }
 }
@@ -43,7 +43,7 @@ public struct UnregisterBroker: ControllerCommand {
                 "broker \(brokerID) is active and would register again; stop it first, permanently")
         }
         let id = brokerID
-        let changes = PartitionChanges.find(image, context.policy) { partition in
+        let changes = PartitionChanges.find(image, context.policy, context.scan) { partition in
             partition.inSyncReplicas.contains(id) || partition.eligibleLeaders.contains(id)
         } _: { transition in
             transition.inSyncReplicas.removeAll { $0 == id }

@@ -9,27 +9,25 @@ enum PartitionChanges {
     /// time linear in the number of partitions.
     ///
     /// - Parameters:
+    ///   - scan: the scan of the decision's context; nil for one that never pauses.
     ///   - topics: the topics to scan; nil for all.
+    ///   - electionLimit: if set, only elections are returned, and at most this many.
     ///   - applies: selects the affected partitions.
     ///   - change: applies the event to one partition, for example by removing a broker from its in-sync
     ///     replicas.
     static func find(
-        _ image: MetadataImage, _ policy: CommandPolicy, in topics: [TopicImage]? = nil,
-        where applies: (PartitionImage) -> Bool, _ change: (inout PartitionTransition) -> Void
+        _ image: MetadataImage, _ policy: CommandPolicy, _ scan: PartitionScan?,
+        in topics: Set<TopicID>? = nil,
+        electionLimit: Int? = nil,
+        where applies: @escaping (PartitionImage) -> Bool,
+        _ change: @escaping (inout PartitionTransition) -> Void
     ) -> [MetadataRecord] {
-        let rules = ReplicationRules(image, policy)
-        var records: [MetadataRecord] = []
-        for topic in topics ?? image.topics.all.sorted(by: { $0.id < $1.id }) {
-            var own: ReplicationRules.Topic?
-            for (number, partition) in topic.partitions.enumerated() where applies(partition) {
-                let known = own ?? rules[topic.name]
-                own = known
-                var transition = PartitionTransition(partition, topic.id, Int32(number), known, image)
-                change(&transition)
-                if let record = transition.record() { records.append(.partitionChange(record)) }
-            }
+        (scan ?? PartitionScan(nil)).result {
+            PartitionScan.Search(
+                image: image, rules: ReplicationRules(image, policy),
+                topics: topics?.sorted() ?? image.topics.sortedIDs,
+                electionLimit: electionLimit, applies: applies, change: change)
         }
-        return records
     }
 
     /// Returns the records that remove a broker from its leaderships and from the in-sync replicas.
@@ -38,10 +36,10 @@ enum PartitionChanges {
     ///   - keepsLeader: if true, the broker keeps leading the partitions that no other broker can lead.
     ///   - isGone: selects the affected partitions; by default all.
     static func removing(
-        _ brokerID: Int32, _ image: MetadataImage, _ policy: CommandPolicy, keepsLeader: Bool = false,
-        where isGone: (PartitionImage) -> Bool = { _ in true }
+        _ brokerID: Int32, _ image: MetadataImage, _ context: DecisionContext, keepsLeader: Bool = false,
+        where isGone: @escaping (PartitionImage) -> Bool = { _ in true }
     ) -> [MetadataRecord] {
-        find(image, policy) { partition in
+        find(image, context.policy, context.scan) { partition in
             (partition.inSyncReplicas.contains(brokerID) || partition.leader == brokerID) && isGone(partition)
         } _: { transition in
             transition.inSyncReplicas.removeAll { $0 == brokerID }
@@ -59,7 +57,7 @@ enum PartitionChanges {
         let affected = topics(affectedBy: ReplicationRules.names, in: settings, image)
         if affected.isEmpty { return [] }
         let withNewMinimum = topics(affectedBy: [ReplicationRules.minimumSetting], in: settings, image)
-        return find(image.applying(settings), policy, in: affected.sorted().compactMap { image.topics[$0] }) {
+        return find(image.applying(settings), policy, nil, in: affected) {
             $0.leader == PartitionImage.noLeader || !$0.eligibleLeaders.isEmpty
         } _: { transition in
             // A partition without a leader keeps its eligible leader replicas. It commits no new records, so

@@ -196,7 +196,7 @@ public struct RegisterBroker: ControllerCommand {
         // Whether all of the broker's earlier log directories are gone. If so, a replica has lost its log
         // even if the metadata do not say in which directory it was.
         let isEmpty = known.map { !$0.directories.isEmpty && $0.directories.allSatisfy(isMissing) } ?? false
-        return PartitionChanges.find(image, context.policy) {
+        return PartitionChanges.find(image, context.policy, context.scan) {
             $0.replicas.contains(id)
         } _: { transition in
             let directory = transition.partition.directory(of: id) ?? .unassigned

@@ -22,8 +22,12 @@ public enum ReplicaGrowth {
         let brokers = image.openBrokers.filter(\.isActive)
         var placer = ReplicaPlacer(brokers, holding: image.topics, &generator)
         var targets: [AlterPartitionReassignments.Target] = []
-        for topic in image.topics.sortedByName {
-            guard let factor = wanted(topic) else { continue }
+        let growing = image.topics.all.compactMap { topic -> (topic: TopicImage, factor: Int)? in
+            guard let factor = wanted(topic), topic.partitions.contains(where: { $0.replicas.count < factor })
+            else { return nil }
+            return (topic, factor)
+        }
+        for (topic, factor) in growing.sorted(by: { $0.topic.name < $1.topic.name }) {
             placer.beginTopic(topic.partitions.map(\.replicas))
             for (number, partition) in topic.partitions.enumerated() {
                 if targets.count == maximumCount { return targets }

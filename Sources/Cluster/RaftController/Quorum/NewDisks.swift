@@ -156,7 +156,7 @@ final class NewDisks {
 
     @discardableResult
     private func append(_ record: MetadataRecord) -> Bool {
-        controller.isActive && (try? controller.append(Decision((), records: [record])) { _ in }) != nil
+        controller.isActive && (try? controller.append([record]) { _ in }) != nil
     }
 
     private func log(_ event: StaticString, _ voter: KRaftVoter) {

@@ -30,6 +30,8 @@ final class QuorumDriver: PartitionLogObserver {
     private var unread: [RaftMessage] = []
     private var highWatermark = Offset.zero
     private var reportedOffset = Offset.zero
+    /// The leader's snapshot between its validation and its installation, so that it is read only once.
+    private var fetched: LoadedMetadata?
     private var isRunning = false
     private(set) var diskDelay = DiskDelay()
     /// Incremented when `node` is replaced or discarded, so that the old node's pending actions are dropped.
@@ -157,6 +159,7 @@ final class QuorumDriver: PartitionLogObserver {
         life += 1
         lastView = node?.log ?? lastView
         unread = []
+        reportedOffset = .zero
         node = nil
         appendsAsLeader = false
         resumeTime = nil
@@ -324,6 +327,7 @@ final class QuorumDriver: PartitionLogObserver {
             let life = life
             for effect in effects where life == self.life { perform(effect) }
         }
+        fetched = nil
         if unsynced.first == nil { diskDelay.end(.log, now: now) } else { diskDelay.begin(.log, now: now) }
         guard node != nil else { return }
         if let damage {
@@ -452,6 +456,7 @@ final class QuorumDriver: PartitionLogObserver {
             return snapshotFailed(id, "\(error)")
         }
         let voters = loaded.voters.map { Quorum($0) } ?? member.configuredVoters
+        fetched = loaded
         node?.complete(.snapshotCompleted(id, voters: voters), now: now)
     }
 
@@ -465,7 +470,13 @@ final class QuorumDriver: PartitionLogObserver {
     private func install(_ id: SnapshotID, _ ticket: LogTicket) {
         if let reason = log.objection(toTruncatingAt: id.offset) { return fail(because: reason) }
         let snapshot: LoadedMetadata
-        do { snapshot = try log.snapshots.read(MetadataSnapshotID(id)) } catch {
+        do {
+            if let fetched, fetched.snapshot == MetadataSnapshotID(id) {
+                snapshot = fetched
+            } else {
+                snapshot = try log.snapshots.read(MetadataSnapshotID(id))
+            }
+        } catch {
             return leave(becauseOf: "the snapshot \(id) is no longer readable: \(error)")
         }
         delegate?.quorumInstalled(snapshot)
@@ -502,10 +513,9 @@ final class QuorumDriver: PartitionLogObserver {
         delegate?.quorumLeft(becauseOf: cause)
     }
 
-    /// A node that cannot apply the records from `offset` on must not stay in the quorum, where it could win
+    /// A node that cannot apply the committed records must not stay in the quorum, where it could win
     /// an election and then refuse everything.
-    func replayFailed(_ error: MetadataLogError, at offset: Offset) {
-        reportedOffset = offset
+    func replayFailed(_ error: MetadataLogError) {
         if error.isDamage { return noteDamage("\(error)") }
         if error.isPassing, case .log(let cause) = error { return lost(because: cause) }
         fail(because: "\(error)")

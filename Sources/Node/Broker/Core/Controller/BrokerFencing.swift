@@ -17,6 +17,8 @@ final class BrokerFencing: TimerHandler {
     private unowned let quorumMember: LocalQuorumMember
     private var sessions = BrokerSessions()
     private var losses = BrokerLossCheck()
+    /// The brokers whose fencing is not committed yet. That takes seconds after the loss of a large rack.
+    private var underWay: Set<Int32> = []
     private var timer: TimerID?
 
     init(_ core: LaneCore, _ quorumMember: LocalQuorumMember) {
@@ -87,7 +89,10 @@ final class BrokerFencing: TimerHandler {
     private func fence(_ brokerID: Int32, epoch: Int64? = nil, _ reason: String) {
         core.logger.log(
             .warn, "broker fenced", [LogField("broker", brokerID), LogField("reason", reason)])
-        quorumMember.controller.submit(FenceBroker(brokerID: brokerID, brokerEpoch: epoch)) { _ in }
+        underWay.insert(brokerID)
+        quorumMember.controller.submit(FenceBroker(brokerID: brokerID, brokerEpoch: epoch)) { [weak self] _ in
+            self?.underWay.remove(brokerID)
+        }
     }
 
     // MARK: Sessions
@@ -105,7 +110,7 @@ final class BrokerFencing: TimerHandler {
             sessionNanoseconds: sessionNanoseconds,
             now: core.lane.now)
         schedule()
-        for broker in expired {
+        for broker in expired where !underWay.contains(broker.brokerID) {
             fence(
                 broker.brokerID, "no heartbeat for \(broker.silentNanoseconds / 1_000_000) ms")
             demote(broker.brokerID)

@@ -279,9 +279,10 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         completion: @escaping (Result<BrokerHeartbeat.Outcome, CommandRefusal>) -> Void
     ) {
         let wasFenced = controller.image.brokers[heartbeat.brokerID]?.isFenced ?? false
-        var isUnfenced = false
+        // A busy controller decides in a later turn.
+        var mayJoin = wasFenced && !heartbeat.wantsFence && !heartbeat.wantsShutDown
         controller.submit(heartbeat) {
-            if wasFenced, case .success(let outcome) = $0 { isUnfenced = !outcome.isFenced }
+            if (try? $0.get())?.isFenced != false { mayJoin = false }
         } completion: { [self] result in
             guard case .success(let outcome) = result else { return completion(result) }
             fencing.noteHeartbeat(of: heartbeat.brokerID)
@@ -290,7 +291,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
             controller.submit(FenceBroker(brokerID: heartbeat.brokerID)) { _ in completion(result) }
         }
         // At once, so that both are written together and no new topic comes in between.
-        if isUnfenced { upkeep.growReplicas(joined: heartbeat.brokerID) }
+        if mayJoin { upkeep.growReplicas(joined: heartbeat.brokerID) }
     }
 
     // MARK: Metadata
