@@ -66,6 +66,9 @@ import Testing
         }
         var request = ListTransactionsRequest()
         #expect(try ask(request, version: 2, node).transactionStates.map(\.transactionalID) == ids)
+        var limited = request
+        limited.unknownTaggedFields = [IdleLimitField.make(7)]
+        #expect(try client.ask(limited, version: 2).transactionStates.count == 7)
         request.transactionalIDPattern = ".*-10.."
         #expect(try client.ask(request, version: 2).transactionStates.count == 100)
         request.transactionalIDPattern = "("

@@ -74,13 +74,16 @@ enum TransactionEndpoints {
     }
 
     private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let own = try call.ask(ListTransactionsRequest(), version: 0)
+        var request = ListTransactionsRequest()
+        // The console asks every few seconds, and a cluster may have millions of IDs.
+        request.unknownTaggedFields = [IdleLimitField.make(Int64(limit + 1))]
+        let own = try call.ask(request, version: 0)
         try RequestRefusal.check(own.errorCode, subject: "transactions")
-        let others = try call.askOthers(ListTransactionsRequest(), version: 0)
+        let others = try call.askOthers(request, version: 0)
         let listed = own.transactionStates + others.answers.flatMap(\.response.transactionStates)
         let open = NameSet(listed.filter { isOpen($0.transactionState) }.map(\.transactionalID))
         let all = open.sorted() + NameSet(listed.map(\.transactionalID)).subtracting(open).sorted()
-        // One request cannot ask for the permissions of millions of IDs, and only the first are shown.
+        // One request cannot ask for the permissions of all IDs, and only the first are shown.
         var ids: [String] = []
         for start in stride(from: 0, to: all.count, by: limit) where ids.count <= limit {
             let batch = Array(all[start...].prefix(limit))
@@ -96,7 +99,7 @@ enum TransactionEndpoints {
         return HTTPAnswer.json { json in
             json.objects("transactions", ids.compactMap { described[$0] }, write)
             json.array("missingBrokers") { json in for id in missing { json.value(id) } }
-            json.field("isComplete", ids.count <= limit)
+            json.field("isComplete", all.count <= limit)
         }
     }
 

@@ -36,22 +36,29 @@ public struct TransactionListing: Sendable {
 
     /// The transactions that match the filter, sorted by ID.
     public func states() -> [ListTransactionsResponse.TransactionState] {
-        let wanted = entries.values.lazy.map { $0.transaction }.filter { transaction in
-            if !filter.states.isEmpty && !filter.states.contains(transaction.state) { return false }
-            if !filter.producerIDs.isEmpty && !filter.producerIDs.contains(transaction.producerID) {
-                return false
+        var states = ContiguousArray<ListTransactionsResponse.TransactionState>()
+        var idleCount = 0
+        for entry in entries.values where matches(entry.transaction) {
+            let found = entry.transaction
+            if found.state.isIdle {
+                idleCount += 1
+                if idleCount > filter.idleLimit { continue }
             }
-            guard let duration = filter.durationMilliseconds else { return true }
-            return transaction.startTimestamp >= 0
-                && now.age(of: transaction.startTimestamp) > duration
+            states.append(
+                .init(
+                    transactionalID: found.id, producerID: found.producerID,
+                    transactionState: found.state.name))
         }
-        let states = wanted.map {
-            ListTransactionsResponse.TransactionState(
-                transactionalID: $0.id, producerID: $0.producerID, transactionState: $0.state.name)
+        states.sort { $0.transactionalID < $1.transactionalID }
+        return Array(states)
+    }
+
+    private func matches(_ transaction: Transaction) -> Bool {
+        if !filter.states.isEmpty && !filter.states.contains(transaction.state) { return false }
+        if !filter.producerIDs.isEmpty && !filter.producerIDs.contains(transaction.producerID) {
+            return false
         }
-        // Sorted as a ContiguousArray, which compares in place.
-        var sorted = ContiguousArray(states)
-        sorted.sort { $0.transactionalID < $1.transactionalID }
-        return Array(sorted)
+        guard let duration = filter.durationMilliseconds else { return true }
+        return transaction.startTimestamp >= 0 && now.age(of: transaction.startTimestamp) > duration
     }
 }

@@ -62,6 +62,8 @@ public struct TransactionFilter: Hashable, Sendable {
     public var producerIDs: Set<ProducerID> = []
     /// Matches only transactions that began more than this many milliseconds ago.
     public var durationMilliseconds: Int64?
+    /// The most IDs without an open transaction that one coordinator lists. It may choose any.
+    public var idleLimit = Int.max
 
     public init() {}
 }

@@ -317,6 +317,21 @@ public enum HistorySinceField {
     }
 }
 
+/// In `ListTransactionsRequest`: Each coordinator lists at most so many IDs without an open transaction.
+public enum IdleLimitField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `MetadataRequest`: Asks for the incomplete replicas of each partition.
 public enum IncompleteQuestionField {
     public static let tag: UInt32 = 10000
@@ -779,6 +794,21 @@ public enum RetentionReportField {
 /// since the Unix epoch.
 public enum RetryTimeField {
     public static let tag: UInt32 = 10020
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
+/// In `EnvelopeRequest`: The same random number in each attempt to forward one CreateTopics request.
+public enum RetryTokenField {
+    public static let tag: UInt32 = 10000
 
     /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
     public static func make(_ number: Int64) -> UnknownTaggedField {

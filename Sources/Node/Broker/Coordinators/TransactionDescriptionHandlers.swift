@@ -53,6 +53,7 @@ enum TransactionDescriptionHandlers {
         }
         filter.producerIDs = Set(request.producerIDFilters.map(ProducerID.init(_:)))
         filter.durationMilliseconds = request.durationFilter >= 0 ? request.durationFilter : nil
+        if let limit = IdleLimitField.read(request.unknownTaggedFields) { filter.idleLimit = Int(limit) }
         context.transactions.askAll(.list(filter)) { [unknown] answers in
             let parts = answers.compactMap { answer -> TransactionListing? in
                 // Those that are kept elsewhere are listed there.

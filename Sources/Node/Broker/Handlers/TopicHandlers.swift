@@ -83,7 +83,8 @@ enum TopicHandlers {
                 refused.append(failed(asked.name, error, context))
             }
         }
-        let command = CreateTopics(topics: topics, validateOnly: request.validateOnly)
+        var command = CreateTopics(topics: topics, validateOnly: request.validateOnly)
+        command.retryToken = context.caller.retryToken
         let timeout = timeout(request.timeoutMilliseconds, isDraft: request.validateOnly)
         context.submit(
             command, .counted(isStrict: context.version >= 6, timeoutMilliseconds: timeout)

@@ -24,10 +24,17 @@ final class ForwardedRequest: @unchecked Sendable {
     init(_ frame: BufferSlice, _ context: RequestContext, serveHere: @escaping @Sendable () -> Void) {
         self.context = context
         self.serveHere = serveHere
-        envelope = EnvelopeRequest(
+        var envelope = EnvelopeRequest(
             requestData: [UInt8](copying: frame.bytes),
             requestPrincipal: context.caller.serializedPrincipal,
             clientHostAddress: context.caller.host.bytes)
+        if context.header.apiKey == .createTopics {
+            let token = SystemRandom.seed()
+            envelope.unknownTaggedFields = [RetryTokenField.make(Int64(bitPattern: token))]
+            // This node may be the next controller.
+            context.setRetryToken(token)
+        }
+        self.envelope = envelope
     }
 
     func start() {

@@ -102,7 +102,8 @@ extension BrokerSettings {
     public static let maximumOpenSegments = BrokerSetting<Int>(
         "dmq.open.segments.max", default: 0, .atLeast(0),
         meaning: "the most segments whose files a node keeps open or mapped; 0: three quarters of the"
-            + " limit of open files, but at most three eighths of `vm.max_map_count`")
+            + " limit of open files, but at most three eighths of `vm.max_map_count`, and less if"
+            + " connections need the files")
     public static let segmentRecycleBytes = BrokerSetting<Int64>(
         "dmq.segment.recycle.bytes", default: 0, .atLeast(0), .bytes,
         meaning: "bytes of deleted segment files that each log directory keeps, zeroes and reuses"

@@ -18,17 +18,27 @@ final class Caller: Sendable {
     let nodeID: Int32?
     /// Whether the connection was authenticated with a delegation token.
     let usesDelegationToken: Bool
+    /// The same for all attempts of one forwarded request, see `CreateTopics.retryToken`.
+    let retryToken: UInt64?
 
     init(
         principal: Principal = .anonymous, formerPrincipal: Principal? = nil, host: HostAddress,
-        clientID: String, usesDelegationToken: Bool = false
+        clientID: String, usesDelegationToken: Bool = false, retryToken: UInt64? = nil
     ) {
+        self.retryToken = retryToken
         self.principal = principal
         self.formerPrincipal = formerPrincipal
         self.usesDelegationToken = usesDelegationToken
         self.host = host
         self.clientID = clientID
         nodeID = BrokerConfiguration.nodeID(ofClient: clientID)
+    }
+
+    /// The same caller for one request that may be repeated.
+    func with(retryToken: UInt64) -> Caller {
+        Caller(
+            principal: principal, formerPrincipal: formerPrincipal, host: host, clientID: clientID,
+            usesDelegationToken: usesDelegationToken, retryToken: retryToken)
     }
 
     /// The same caller under the client ID of another request. Clients rarely change it within a connection.
@@ -64,7 +74,8 @@ extension Caller {
         }
         self.init(
             principal: principal, formerPrincipal: former, host: host, clientID: clientID ?? "",
-            usesDelegationToken: usesDelegationToken)
+            usesDelegationToken: usesDelegationToken,
+            retryToken: RetryTokenField.read(envelope.unknownTaggedFields).map { UInt64(bitPattern: $0) })
     }
 
     /// The principal for an Envelope; nil if it cannot be written.

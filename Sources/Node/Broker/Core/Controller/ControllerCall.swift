@@ -38,7 +38,12 @@ final class ControllerCall<Command: BrokerCommand> {
         case .node(let leader, let address):
             guard Command.Request.apiKey == .createTopics else {
                 // Heartbeats must not wait behind bulky requests.
-                let use: PeerLinks.Use = Command.Request.apiKey == .commitRemoteLog ? .commands : .membership
+                let use: PeerLinks.Use =
+                    switch Command.Request.apiKey {
+                    case .commitRemoteLog: .commands
+                    case .alterPartition, .assignReplicasToDirs: .replicaReports
+                    default: .membership
+                    }
                 return ask(leader, at: address, use) { [self] in completeOrRetry($0) }
             }
             // Created topics must be known to this node when the answer arrives, as for a client's request.

@@ -223,7 +223,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         core.lane.schedule(afterMilliseconds: Self.abandonMilliseconds) { [weak self] in
             guard let self, controller.leaderID != leader else { return }
             core.peers.abandon(
-                leader, [.commands, .membership, .loadReports], "node \(leader) leads no more")
+                leader, [.commands, .membership, .replicaReports, .loadReports],
+                "node \(leader) leads no more")
         }
     }
 

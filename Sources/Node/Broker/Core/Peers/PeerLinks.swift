@@ -23,6 +23,8 @@ final class PeerLinks {
         case voters
         /// Registration and heartbeats of this broker: short, and time-critical.
         case membership
+        /// Reports about replicas, which wait while the controller moves the leaders of a whole broker.
+        case replicaReports
         /// Commands for the controller, which take as long as its quorum does.
         case commands
         /// Reports for the balancer, which may be large.
@@ -61,7 +63,7 @@ final class PeerLinks {
         /// Whether these requests go to the listener of controllers.
         var isForController: Bool {
             switch self {
-            case .voterScrubs: true
+            case .voterScrubs, .replicaReports: true
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
                 .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .repairs,

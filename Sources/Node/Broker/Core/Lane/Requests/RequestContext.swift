@@ -8,7 +8,7 @@ internal import Transport
 /// A request on its way to its answer: the caller, the header, and the ticket for the response. It does not
 /// hold the bytes of the request, so it may wait for long. A class, because it goes from hand to hand.
 final class RequestContext: @unchecked Sendable {
-    // @unchecked: changed by `make` only, while nothing else refers to it.
+    // @unchecked: changed by `make` and `setRetryToken` only, before other threads refer to it.
 
     /// About the memory that one takes.
     private static let memoryByteCount = 256
@@ -68,6 +68,9 @@ final class RequestContext: @unchecked Sendable {
         context.arrival = broker.core.lane.now
         return context
     }
+
+    /// For a request that is about to be forwarded.
+    func setRetryToken(_ token: UInt64) { caller = caller.with(retryToken: token) }
 
     /// Leaves the memory to a later request. The ticket is completed, or its connection is closed.
     func retire() {
