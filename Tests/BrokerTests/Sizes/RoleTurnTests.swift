@@ -36,7 +36,7 @@ import Testing
         #expect(fixture.largestStep(to: 600) { 600 - core.logs.all.count } < 100)
     }
 
-    @Test("a new leader does not wait behind new logs, and neither does a producer")
+    @Test("a new leader does not wait behind new logs")
     func priority() throws {
         let fixture = try lane(partitionCount: 300)
         let first = try #require(fixture.core.logs.all.first).partition
@@ -45,8 +45,33 @@ import Testing
         ])
         fixture.core.lane.turn(waitNanoseconds: 0)
         #expect(fixture.core.replicas.role(of: first) == .leaderless)
-        let waiting = try #require((0..<300).map(partition).first { fixture.core.logs[$0] == nil })
-        #expect(try fixture.broker?.leaderForAppend(to: waiting).partition == waiting)
+    }
+
+    @Test("an append finds its replica in the present role, and new settings reach all logs at once")
+    func expedited() throws {
+        let fixture = try LaneFixture()
+        let client = try BrokerClient(port: try fixture.listen())
+        fixture.apply(ManyTopics.records(0..<1, partitionCount: 600, on: 1))
+        _ = fixture.largestStep(to: 600) { fixture.core.logs.all.count }
+        fixture.apply([
+            .configuration(
+                .init(resourceType: 2, resourceName: ManyTopics.name(0), name: "retention.ms", value: "7"))
+        ])
+        #expect(fixture.core.logs.all.allSatisfy { $0.configuration.retentionMilliseconds == 7 })
+        // The queue gets no further turn.
+        fixture.core.background.end()
+        fixture.apply(
+            (0..<600).map { .partitionChange(.init(partitionID: $0, topicID: ManyTopics.id(0), leader: -1)) })
+        let former = try #require(fixture.core.replicas.leaders.first).log
+        let data = ProduceRequest.PartitionProduceData(
+            index: former.partition.partition,
+            records: .inline([UInt8](copying: TestBatches.batch(count: 1).bytes)))
+        _ = try client.send(
+            ProduceRequest(acks: 1, topicData: [.init(name: ManyTopics.name(0), partitionData: [data])]),
+            version: 9)
+        while fixture.core.lane.counters.requests.value == 0 { fixture.settle() }
+        #expect(
+            former.logEndOffset == .zero && fixture.core.replicas.role(of: former.partition) == .leaderless)
     }
 
     @Test("a new topic never has the replicas of a deleted one with its name")

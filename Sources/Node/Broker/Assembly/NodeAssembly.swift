@@ -279,7 +279,7 @@ final class NodeAssembly: @unchecked Sendable {
     ) {
         let logs = Dictionary(grouping: recovered) { lanes.startPlacement.lane(of: $0.opening.partition) }
         lanes.start { lane, adopted in
-            lane.core.background.walk((logs[lane.index] ?? [])[...], cost: 2, lane.adopt, then: adopted)
+            lane.adopt((logs[lane.index] ?? [])[...], then: adopted)
         } then: { [self] in
             lanes.first.perform { [self] _ in begin(image, cleaner: cleaner, done: done) }
         }

@@ -44,6 +44,10 @@ final class BrokerLane: @unchecked Sendable {
     /// The same for requests of other nodes, which would displace those of clients after each failover.
     let nodeRefusals: BoundedLog
     private(set) lazy var roles = ReplicaRoles(self)
+    /// Whether `roles.queue` has partitions. Each append asks.
+    var hasQueuedRoles = false
+    /// The recovered logs that wait for a slice.
+    private var unadopted: ArraySlice<RecoveredPartition> = []
     let mover: ReplicaMover
     /// The logs that lack records, unless their repair keeps failing. For any thread.
     let logsBeingFilled = Locked<Set<TopicPartition>>([])
@@ -153,6 +157,8 @@ final class BrokerLane: @unchecked Sendable {
     private func close() {
         if index == 0 { controller.stop() }
         core.peers.close()
+        // The shutdown counts as clean, so every log has to be closed.
+        for log in exchange(&unadopted, with: []) { adopt(log) }
         // The next start would keep the logs of deleted topics as strays.
         roles.finishRemovals()
         endServices()
@@ -293,16 +299,6 @@ final class BrokerLane: @unchecked Sendable {
         return placement.lane(of: partition) == index && !incoming.contains(partition)
     }
 
-    /// As `LaneCore.leader`, but a replica that waits for its role gets it now. Otherwise a producer's first
-    /// batch might be refused and its second one appended.
-    @inline(__always)
-    func leaderForAppend(to partition: TopicPartition) throws(ReplicaError) -> LeaderReplica {
-        do { return try core.leader(of: partition) } catch {
-            roles.queue.expedite(partition)
-            return try core.leader(of: partition)
-        }
-    }
-
     /// Tells the replicas which brokers may be in sync.
     private func updateBrokers() {
         core.departures.update(core.metadata.brokers, now: core.lane.now)
@@ -338,8 +334,22 @@ final class BrokerLane: @unchecked Sendable {
         core.lane.perform(from: sender.core.lane, mayVisit: true) { [self] in body(self) }
     }
 
-    /// Takes over a log that was recovered at start.
-    func adopt(_ recovered: RecoveredPartition) {
+    /// Takes over the logs that were recovered at start, over several turns if there are many.
+    func adopt(_ logs: ArraySlice<RecoveredPartition>, then done: @escaping () -> Void) {
+        for log in logs.prefix(SlicedWork.sliceBudget) { adopt(log) }
+        unadopted = logs.dropFirst(SlicedWork.sliceBudget)
+        if unadopted.isEmpty {
+            // An empty slice would keep the whole array.
+            unadopted = []
+            return done()
+        }
+        core.background.add { [self] in
+            adopt(unadopted, then: done)
+            return SlicedWork.turnBudget
+        }
+    }
+
+    private func adopt(_ recovered: RecoveredPartition) {
         do {
             try core.logs.adopt(recovered)
         } catch {

@@ -11,9 +11,7 @@ final class ReplicaRoles {
     private let core: LaneCore
     let reporter: ReplicaReporter
     private let flusher: LogFlusher
-    private(set) lazy var queue = RoleQueue(core) { [unowned self] partition in
-        if broker.owns(partition) { applyMetadata(to: partition) }
-    }
+    let queue: RoleQueue
     /// The partition counts of deleted topics that may still have replicas in the queue.
     private var removing: NameDictionary<Int> = [:]
     /// The demotions that the replicas know of, by node ID.
@@ -41,6 +39,7 @@ final class ReplicaRoles {
     init(_ broker: BrokerLane) {
         self.broker = broker
         core = broker.core
+        queue = RoleQueue(broker)
         flusher = LogFlusher(core.lane, core.logs)
         reporter = ReplicaReporter(core, broker.controller)
     }
@@ -54,12 +53,12 @@ final class ReplicaRoles {
                     reporter.examineRecovered(partition, image)
                 }
             }
-            updateAll(topic)
+            update(topic, 0..<Int32(topic.partitions.count))
         }
     }
 
-    /// Whether some logs may still have previous settings.
-    var hasOutdatedSettings: Bool { !outdated.isEmpty || !queue.isEmpty }
+    /// Whether some logs may still have the broker's previous settings.
+    var hasOutdatedSettings: Bool { !outdated.isEmpty }
 
     /// Applies the broker's new settings to all replicas, over several turns if there are many.
     func settingsChanged() {
@@ -75,7 +74,7 @@ final class ReplicaRoles {
         var work = 0
         while work < SlicedWork.turnBudget, let id = outdated.popLast() {
             guard let topic = core.metadata.topics[id] else { continue }
-            updateAll(topic)
+            reconfigure(topic)
             work += Self.topicWork + topic.partitions.count
         }
         if outdated.isEmpty, exchange(&needsAnotherPass, with: false) {
@@ -119,7 +118,7 @@ final class ReplicaRoles {
             if let topic = metadata.topics[id.topicID] { update(topic, [id.partition], isUrgent: true) }
         }
         for resource in delta.configurations where resource.type == .topic {
-            if let topic = metadata.topics[resource.name] { updateAll(topic) }
+            if let topic = metadata.topics[resource.name] { reconfigure(topic) }
         }
     }
 
@@ -150,7 +149,13 @@ final class ReplicaRoles {
         }
     }
 
-    private func updateAll(_ topic: TopicImage) { update(topic, 0..<Int32(topic.partitions.count)) }
+    /// Existing logs take new settings at once, because retention, compaction and mirrors act on them.
+    private func reconfigure(_ topic: TopicImage) {
+        var numbers = Array(0..<Int32(topic.partitions.count))
+        let first = numbers.partition { core.logs[TopicPartition(topic: topic.name, partition: $0)] != nil }
+        update(topic, numbers[first...], isUrgent: true)
+        update(topic, numbers[..<first])
+    }
 
     /// Has some replicas of a topic follow the metadata, now or in later turns.
     private func update(_ topic: TopicImage, _ numbers: some Sequence<Int32>, isUrgent: Bool = false) {

@@ -17,18 +17,17 @@ final class RoleQueue {
         var cost: Int { self == .role ? 2 : 16 }
     }
 
+    private unowned let broker: BrokerLane
     private let core: LaneCore
-    private let follow: (TopicPartition) -> Void
     private var kinds: [TopicPartition: Kind] = [:]
     /// By kind. An entry that `kinds` lacks has had its turn.
     private var lines = Kind.allCases.map { _ in Backlog<TopicPartition>() }
     private var spent = (turn: 0, units: 0)
-    private var isScheduled = false
     private var waiters: [() -> Void] = []
 
-    init(_ core: LaneCore, follow: @escaping (TopicPartition) -> Void) {
-        self.core = core
-        self.follow = follow
+    init(_ broker: BrokerLane) {
+        self.broker = broker
+        core = broker.core
     }
 
     var isEmpty: Bool { kinds.isEmpty }
@@ -44,13 +43,14 @@ final class RoleQueue {
         let isLate = spent.units > SlicedWork.sliceBudget && isOverdue(since: core.lane.now)
         guard spent.units > SlicedWork.turnBudget || isLate else { return false }
         if kinds.updateValue(kind, forKey: partition) != kind { lines[kind.rawValue].append(partition) }
-        if !exchange(&isScheduled, with: true) { core.background.add(runSlice) }
+        if !exchange(&broker.hasQueuedRoles, with: true) { core.background.add(runSlice) }
         return true
     }
 
     /// Updates a partition's replica now if it waits.
     func expedite(_ partition: TopicPartition) {
-        if kinds.removeValue(forKey: partition) != nil { follow(partition) }
+        guard kinds.removeValue(forKey: partition) != nil, broker.owns(partition) else { return }
+        broker.roles.applyMetadata(to: partition)
     }
 
     /// Calls `done` when no partition waits, unless the lane ends first.
@@ -77,7 +77,7 @@ final class RoleQueue {
             core.background.add(runSlice)
             return work
         }
-        (kinds, lines, isScheduled) = ([:], lines.map { _ in Backlog() }, false)
+        (kinds, lines, broker.hasQueuedRoles) = ([:], lines.map { _ in Backlog() }, false)
         for done in exchange(&waiters, with: []) { done() }
         return work
     }

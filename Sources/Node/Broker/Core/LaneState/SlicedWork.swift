@@ -41,22 +41,6 @@ final class SlicedWork: @unchecked Sendable {
         if !isScheduled { schedule() }
     }
 
-    /// Calls `step` for each item in order, and then `done`. The first slice never waits, so a short job has
-    /// ended when this returns.
-    /// - Parameter cost: the units of one step.
-    func walk<Item>(
-        _ items: ArraySlice<Item>, cost: Int = 1, origin: StaticString = #fileID,
-        _ step: @escaping (Item) -> Void, then done: @escaping () -> Void
-    ) {
-        let count = max(Self.turnBudget / cost, 1)
-        for item in items.prefix(count) { step(item) }
-        if items.count <= count { return done() }
-        add(origin: origin) { [self] in
-            walk(items.dropFirst(count), cost: cost, origin: origin, step, then: done)
-            return Self.turnBudget
-        }
-    }
-
     /// Drops the slices that wait, because they hold the lane.
     func end() {
         hasEnded = true

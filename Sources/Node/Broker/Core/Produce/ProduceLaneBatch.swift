@@ -151,13 +151,15 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         if !owner.incoming.isEmpty && owner.incoming.holds(.write, of: parts[index].partition) {
             return owner.incoming.hold(.write, of: parts[index].partition, postpone(index))
         }
+        // A former leader must not acknowledge records, and a new one must not refuse only the first batch.
+        if owner.hasQueuedRoles { owner.roles.queue.expedite(parts[index].partition) }
         if owner.handover.isActive && owner.handover.isHeld(parts[index].partition) {
             return owner.handover.hold(parts[index].partition, postpone(index))
         }
         // The part gives up its reference: the log keeps the buffer for as long as it needs it.
         let records = parts[index].takeRecords()
         do throws(ReplicaError) {
-            let leader = try owner.leaderForAppend(to: parts[index].partition)
+            let leader = try owner.core.leader(of: parts[index].partition)
             let asked = parts[index].topicID
             if asked != .none && leader.topicID != asked {
                 return parts[index].setAnswer(ProduceAnswer(.unknownTopicID))

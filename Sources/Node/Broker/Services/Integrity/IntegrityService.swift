@@ -61,6 +61,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
 
     func begin() {
         scrubber?.begin()
+        if !due.isEmpty { core.lane.schedule(afterMilliseconds: 0) { [self] in startDueCases() } }
         observeRemovals { [weak self, lane = core.lane] partition in
             // In a later turn, because the log may be in the middle of a call.
             _ = lane.submit { [self] in self?.restoreFolder(of: partition) }
@@ -147,6 +148,8 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     }
 
     private func startDueCases() {
+        // Without metadata a repair would find no other replica.
+        guard broker.hasBegun else { return }
         while !hasEnded, runningCount < Self.runningLimit, let partition = due.removeFirst() {
             runningCount += 1
             cases[partition]?.stage = .running
