@@ -216,8 +216,10 @@ public final class Controller {
     ///
     /// - Parameter decided: called with the uncommitted result, possibly in a later turn. It must not submit
     ///   commands. Not called if the controller cannot decide commands at present.
+    /// - Parameter prepare: called when the command's turn has come. It may change it, or return a refusal.
     public func submit<Command: ControllerCommand>(
         _ command: Command, decided: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void = { _ in },
+        prepare: ((inout Command) -> CommandRefusal?)? = nil,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
         if case .standby = state, quorum.resume() { try? quorum.syncNow() }
@@ -227,10 +229,15 @@ public final class Controller {
             return completion(.success(outcome))
         }
         if let refusal = refusalOfAll { return completion(.failure(refusal)) }
-        commands.add(
-            CommandQueue.Entry(
-                decide: { [unowned self] in decide(command, $0, decided, completion) },
-                refuse: { completion(.failure($0)) }))
+        var (prepared, preparation) = (command, prepare)
+        let step = { [unowned self] (scan: PartitionScan) -> CommandQueue.Write? in
+            guard let refusal = preparation.take()?(&prepared) else {
+                return decide(prepared, scan, decided, completion)
+            }
+            completion(.failure(refusal))
+            return CommandQueue.Write()
+        }
+        commands.add(CommandQueue.Entry(decide: step, refuse: { completion(.failure($0)) }))
     }
 
     private func decide<Command: ControllerCommand>(

@@ -135,6 +135,24 @@ struct LargeClusterTests {
         #expect(try cluster.active.image.brokers.unfenced.count == 3)
     }
 
+    @Test("ask a waiting command whether it is still wanted when its turn comes")
+    func preparation() throws {
+        let cluster = try LargeCluster(
+            .init(
+                brokers: 3, racks: 3, topics: 5, partitionsPerTopic: 9, itemsPerTurn: 5,
+                maximumRecordCount: 10))
+        try cluster.start(cluster.brokers)
+        try cluster.createTopics()
+        let (controller, ids) = (try cluster.active, Array(cluster.brokers))
+        var refusal: CommandRefusal?
+        controller.submit(FenceBroker(brokerID: ids[0])) { _ in }
+        controller.submit(FenceBroker(brokerID: ids[1]), prepare: { _ in refusal }, completion: { _ in })
+        refusal = CommandRefusal(.requestTimedOut, "too late")
+        try cluster.run { controller.image.brokers.unfenced.count < 3 }
+        try cluster.settle()
+        #expect(controller.image.brokers.unfenced.map(\.id) == Array(ids[1...]))
+    }
+
     @Test("compute no more elections than one round of balancing writes")
     func balancing() throws {
         var image = try brokersImage(2)

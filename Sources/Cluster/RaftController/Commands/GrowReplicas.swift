@@ -31,7 +31,8 @@ public struct GrowReplicas: ControllerCommand {
         let brokersBefore = brokersBeforeJoin(image)
         let usual = context.policy.defaultReplicationFactor.map(Int.init) ?? Self.usualFactor
         let targets = ReplicaGrowth.targets(
-            image, maximumCount: context.policy.maximumRecordCount, &context.generator
+            image, maximumCount: context.policy.maximumRecordCount,
+            within: PartitionLimit(image, fallback: context.policy.partitionLimit), &context.generator
         ) { topic in
             if let factor = internalFactors[topic.name] { return factor }
             guard let brokersBefore, let first = topic.partitions.first,
@@ -48,7 +49,8 @@ public struct GrowReplicas: ControllerCommand {
     /// The number of brokers that held replicas before the broker `joined` was added to the cluster. Nil if
     /// no broker has joined, or if that broker is not new because it already holds replicas.
     private func brokersBeforeJoin(_ image: MetadataImage) -> Int? {
-        guard let joined, image.topics.replicaCounts[joined] == nil else { return nil }
+        guard let joined, image.brokers[joined]?.isActive == true, image.topics.replicaCounts[joined] == nil
+        else { return nil }
         return image.topics.replicaCounts.count
     }
 }

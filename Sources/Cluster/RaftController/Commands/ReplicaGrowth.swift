@@ -16,11 +16,12 @@ public enum ReplicaGrowth {
     ///   - wanted: returns a topic's intended replication factor, or nil to skip the topic. The factor is
     ///     capped by the number of active brokers that accept new replicas.
     public static func targets(
-        _ image: MetadataImage, maximumCount: Int, _ generator: inout SeededGenerator,
+        _ image: MetadataImage, maximumCount: Int, within limit: PartitionLimit? = nil,
+        _ generator: inout SeededGenerator,
         wanted: (TopicImage) -> Int?
     ) -> [AlterPartitionReassignments.Target] {
         let brokers = image.openBrokers.filter(\.isActive)
-        var placer = ReplicaPlacer(brokers, holding: image.topics, &generator)
+        var placer = ReplicaPlacer(brokers, holding: image.topics, within: limit, &generator)
         var targets: [AlterPartitionReassignments.Target] = []
         let growing = image.topics.all.compactMap { topic -> (topic: TopicImage, factor: Int)? in
             guard let factor = wanted(topic), topic.partitions.contains(where: { $0.replicas.count < factor })

@@ -35,10 +35,12 @@ public struct TransactionListing: Sendable {
     public var count: Int { entries.count }
 
     /// The transactions that match the filter, sorted by ID.
-    public func states() -> [ListTransactionsResponse.TransactionState] {
+    public func states(where isVisible: (String) -> Bool = { _ in true }) -> [ListTransactionsResponse
+        .TransactionState]
+    {
         var states = ContiguousArray<ListTransactionsResponse.TransactionState>()
         var idleCount = 0
-        for entry in entries.values where matches(entry.transaction) {
+        for entry in entries.values where matches(entry.transaction) && isVisible(entry.transaction.id) {
             let found = entry.transaction
             if found.state.isIdle {
                 idleCount += 1

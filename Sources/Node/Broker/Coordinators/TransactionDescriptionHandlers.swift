@@ -85,7 +85,7 @@ enum TransactionDescriptionHandlers {
     private static func matching(
         _ pattern: String, in parts: [TransactionListing], _ allows: (String) -> Bool
     ) throws(PatternError) -> [ListTransactionsResponse.TransactionState] {
-        let states = parts.flatMap { $0.states() }.filter { allows($0.transactionalID) }
+        let states = parts.flatMap { $0.states(where: allows) }
         if pattern.isEmpty { return states }
         let compiled = try TopicPattern(pattern)
         var ids: NameSet = []

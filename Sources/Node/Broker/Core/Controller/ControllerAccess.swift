@@ -86,12 +86,7 @@ final class ControllerAccess: @unchecked Sendable {
                 lane.perform { wait.end(.failure(Self.stopped)) }
                 return
             }
-            // A command that arrives after its time-out is not begun.
-            if lanes[0].now >= deadline {
-                lane.perform { wait.end(.failure(.timedOut(timeout ?? 0))) }
-                return
-            }
-            host.decide(command, options, for: caller) { result, pause in
+            host.decide(command, options, for: caller, until: deadline) { result, pause in
                 lane.perform { wait.noteDecided(result, pauseMilliseconds: pause) }
             } completion: { result in
                 LaneBarrier.wait(for: lanes, then: lane) { wait.end(result) }

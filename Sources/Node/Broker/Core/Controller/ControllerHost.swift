@@ -235,21 +235,28 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     /// Decides a command of a client.
     ///
     /// - Parameters:
+    ///   - deadline: on the lane's clock. A command whose turn comes later is not begun.
     ///   - decided: called when the outcome is known but not committed, with the time in milliseconds for
     ///     which the client is to be paused.
     ///   - completion: called when it is committed.
     func decide<Command: ControllerCommand>(
         _ command: Command, _ options: ControllerCommandOptions<Command>, for caller: Caller,
+        until deadline: UInt64,
         decided: @escaping (Result<Command.Outcome, CommandRefusal>, Int64) -> Void,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
-        guard let charge = options.charge, let quota = mutations.quota(of: caller) else {
-            return controller.submit(command, decided: { decided($0, 0) }, completion: completion)
-        }
-        var command = command
-        if charge.isStrict { charge.allow(&command, mutations.allowance(quota, now: core.lane.now)) }
-        controller.submit(command) { [command] result in
-            decided(result, self.charge(command, charge, result, to: quota))
+        let account = options.charge.flatMap { charge in mutations.quota(of: caller).map { (charge, $0) } }
+        var prepared = command
+        controller.submit(command) { [self] result in
+            decided(result, account.map { charge(prepared, $0, result, to: $1) } ?? 0)
+        } prepare: { [self] command in
+            if core.lane.now >= deadline { return .timedOut(options.timeoutMilliseconds ?? 0) }
+            // Only now, because the commands ahead of this one may have used the quota.
+            if let (charge, quota) = account, charge.isStrict {
+                charge.allow(&command, mutations.allowance(quota, now: core.lane.now))
+            }
+            prepared = command
+            return nil
         } completion: {
             completion($0)
         }
@@ -280,6 +287,10 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         completion: @escaping (Result<BrokerHeartbeat.Outcome, CommandRefusal>) -> Void
     ) {
         let wasFenced = controller.image.brokers[heartbeat.brokerID]?.isFenced ?? false
+        // The session must not expire while the heartbeat waits behind the fencing of a rack.
+        if controller.isActive, controller.image.brokers[heartbeat.brokerID]?.epoch == heartbeat.brokerEpoch {
+            fencing.noteHeartbeat(of: heartbeat.brokerID)
+        }
         // A busy controller decides in a later turn.
         var mayJoin = wasFenced && !heartbeat.wantsFence && !heartbeat.wantsShutDown
         controller.submit(heartbeat) {

@@ -116,12 +116,11 @@ final class BalancerService: LaneService, TimerHandler {
         case .regular:
             schedule(.regular, at: core.lane.nextMoment(everyMilliseconds: periodMilliseconds))
             if copyPeriodStart == nil { _ = core.metrics.produceLatencies.takeCounts(isUsual: true) }
-            let load = sampleAll()
-            if !load.changes.isEmpty { report(load) }
+            sampleAll { [self] in if !$0.changes.isEmpty { report($0) } }
             if broker.index == 0 { broker.controller.host?.balancing?.loads.keepAlive() }
         case .soon:
             isSampleDue = false
-            report(sampleAll())
+            sampleAll(then: report)
         case .copies: report(sampleCopies())
         case nil: break
         }
@@ -133,19 +132,32 @@ final class BalancerService: LaneService, TimerHandler {
 
     // MARK: Measuring
 
-    private func sampleAll() -> LaneLoad {
+    /// Takes several turns if there are many replicas.
+    private func sampleAll(then done: @escaping (LaneLoad) -> Void) {
         var load = LaneLoad(lane: broker.index, isOfAll: true)
-        let now = core.monotonicTime
-        for leader in core.replicas.leaders {
-            var found = measure(leader.log)
-            if leader.log.isTiered {
-                found.uploadedByteCount = found.byteCount - leader.log.tail(core.coldReads.access).byteCount
+        var left = core.logs.all.map(\.partition)[...]
+        func slice() -> Int {
+            for partition in left.prefix(SlicedWork.turnBudget) {
+                if let follower = core.replicas.follower(of: partition) {
+                    sample(follower, into: &load)
+                } else if let leader = try? core.replicas.leader(of: partition) {
+                    sample(leader, into: &load)
+                }
             }
-            let change = leader.meter.takeChange(found, isLeader: true, isExact: false, now: now)
-            add(change, of: leader.assignment, to: &load)
+            left = left.dropFirst(SlicedWork.turnBudget)
+            if left.isEmpty { done(load) } else { core.background.add(slice) }
+            return SlicedWork.turnBudget
         }
-        for follower in core.replicas.followers { sample(follower, into: &load) }
-        return load
+        _ = slice()
+    }
+
+    private func sample(_ leader: LeaderReplica, into load: inout LaneLoad) {
+        var found = measure(leader.log)
+        if leader.log.isTiered {
+            found.uploadedByteCount = found.byteCount - leader.log.tail(core.coldReads.access).byteCount
+        }
+        let change = leader.meter.takeChange(found, isLeader: true, isExact: false, now: core.monotonicTime)
+        add(change, of: leader.assignment, to: &load)
     }
 
     private func sampleCopies() -> LaneLoad {
