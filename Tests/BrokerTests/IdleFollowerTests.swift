@@ -24,11 +24,11 @@ private final class FollowedBroker {
         apply(inSync: inSync, partitionEpoch: 0)
     }
 
-    /// The metadata of both partitions change.
-    func apply(inSync: [Int32], partitionEpoch: Int32, isThrottled: Bool = false) {
+    /// The metadata of the partitions change.
+    func apply(inSync: [Int32], partitionEpoch: Int32, isThrottled: Bool = false, count: Int32 = 2) {
         var settings = LogConfiguration()
         settings.retentionMilliseconds = 1
-        for number in 0...1 as ClosedRange<Int32> {
+        for number in 0..<count {
             var assignment = PartitionAssignment(
                 partition: TopicPartition(topic: "events", partition: number),
                 topicID: TopicID(UniqueID(high: 7, low: 7)), leader: 1, leaderEpoch: LeaderEpoch(0),
@@ -130,6 +130,19 @@ struct IdleFollowerTests {
         try broker.poll()
         broker.fixture.advance(milliseconds: 500)
         #expect(broker.responseCount == 2)
+    }
+
+    @Test("the many partitions of a fenced follower are not read again until it may join")
+    func parked() throws {
+        let broker = try FollowedBroker(inSync: [1])
+        broker.apply(inSync: [1], partitionEpoch: 1, count: 300)
+        try broker.poll((0..<300).map { ($0, 0) })
+        broker.fixture.advance(milliseconds: 500)
+        _ = try broker.changedPartitions()
+        #expect(broker.activeCount == 0)
+        broker.fixture.core.replicas.takeBrokerEpochs([2: -1])
+        for _ in 0..<2 { broker.fixture.advance(milliseconds: 500) }
+        #expect(broker.activeCount == 300)
     }
 
     @Test("a follower with everything is told of a new record at once")

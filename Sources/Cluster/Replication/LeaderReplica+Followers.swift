@@ -46,6 +46,17 @@ extension LeaderReplica {
             }
     }
 
+    /// Lets the session of a follower that is out of sync skip the partition, if the follower has all records
+    /// and only waits for the controller. `tick` wakes the session when a report can bring it in sync.
+    /// - Returns: false if the next report of the follower is needed.
+    public func park(follower nodeID: Int32) -> Bool {
+        guard let index = followerIndex(of: nodeID), !mayJoin(followers[index]) || inSync.pending != nil,
+            followers[index].hasAll(upTo: log.writtenEndOffset, isSynced: isSynced)
+        else { return false }
+        followers[index].isParked = true
+        return true
+    }
+
     /// Whether `acks=all` can be promised.
     var hasEnoughInSync: Bool {
         inSync.count >= assignment.minimumInSyncReplicas || inSync.count >= assignment.neededInSyncReplicas
@@ -225,6 +236,9 @@ extension LeaderReplica {
                 // A follower that has everything does not fetch again for longer than it may lag.
                 let hasAll = followers[index].hasAll(upTo: log.writtenEndOffset, isSynced: isSynced)
                 followers[index].beginLag(now, caughtUp: hasAll ? now : quietUntil)
+            } else if followers[index].isParked, inSync.mayPropose(now), mayJoin(followers[index]) {
+                followers[index].isParked = false
+                wakeFollowers()
             }
             updateCount(index, now: now)
         }

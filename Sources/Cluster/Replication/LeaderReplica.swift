@@ -289,7 +289,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         fetchWaiters.committed.reuse(FetchWaiters.wake(fetchWaiters.committed.takeAll()))
     }
 
-    private func wakeFollowers() {
+    func wakeFollowers() {
         fetchWaiters.written.reuse(FetchWaiters.wake(fetchWaiters.written.takeAll()))
     }
 

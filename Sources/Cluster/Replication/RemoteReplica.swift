@@ -20,6 +20,8 @@ struct RemoteReplica {
     private(set) var copyPurgeCount: Int?
     /// Whether the high watermark waits for it.
     var counts = false
+    /// Whether its fetch session skips the partition although it is out of sync; see `LeaderReplica.park`.
+    var isParked = false
     /// The stream on which it gets this partition; nil while it fetches.
     var feed: (ReplicaFeed, slot: Int)?
 

@@ -409,13 +409,20 @@ public final class ReplicaManager {
     /// How often `tick` is to be called.
     public static let tickInterval: Duration = .milliseconds(500)
 
+    /// The most partitions that one tick looks at; the others come first in the next. This also paces a
+    /// broker's return to the in-sync replicas.
+    private static let tickLimit = 1_500
+
     /// Finds followers that have fallen behind, and what is to be tried again.
     public func tick(now: Duration) {
         // After a pause of this process the fetches that came meanwhile are to be read first.
         let longestGap = Self.tickInterval + context.settings.maximumLag / 2
         let wasPaused = context.lastTick.map { now - $0 > longestGap } ?? true
-        var watched: [LeaderReplica] = []
-        swap(&watched, &context.watched)
+        var watched = exchange(&context.watched, with: [])
+        if watched.count > Self.tickLimit {
+            context.watched = Array(watched[Self.tickLimit...])
+            watched.removeLast(context.watched.count)
+        }
         for leader in watched { leader.tick(now: now, mayRemove: !wasPaused) }
         context.lastTick = now
         if let next = nextEffectTime, next <= now { context.hasEffects = true }

@@ -331,7 +331,7 @@ final class NodeAssembly: @unchecked Sendable {
     /// Hands over what this node leads while it still answers requests (controlled shutdown).
     ///
     /// - Parameters:
-    ///   - milliseconds: how long the controller may take.
+    ///   - milliseconds: how long the controller may take, if the node has few replicas.
     ///   - done: called once, on any thread.
     func leaveCluster(atMost milliseconds: Int64, done: @escaping @Sendable () -> Void) {
         lanes.start { lane, calm in
@@ -339,7 +339,9 @@ final class NodeAssembly: @unchecked Sendable {
         } then: { [lanes, controller] in
             controller.perform { host in
                 guard let host else { return done() }
-                host.membership.leave(atMost: milliseconds) {
+                // The controller writes a record for each replica, at least five in a millisecond.
+                let count = host.image.topics.replicaCounts[host.core.nodeID]?.replicas ?? 0
+                host.membership.leave(atMost: milliseconds.addingSaturated(Int64(count / 5))) {
                     // The only voter has no successor.
                     if !host.controller.isOnlyVoter { host.controller.resign() }
                     lanes.start({ lane, quiet in lane.handover.awaitQuiet(quiet) }, then: done)

@@ -191,7 +191,7 @@ struct CheckpointFiles: Sendable {
 
     /// Replaces the inventory, then the checkpoint files of `kinds`. All are durable on return.
     mutating func write(_ kinds: [Kind]) throws(StateFileError) {
-        let logs = kinds.isEmpty ? [] : inventory.logs.sorted { $0.key.precedes($1.key) }
+        let logs = kinds.isEmpty ? [] : inventory.logs.sortedByPartition
         inventory.checksums = checksums.map { InventoryFile.Checksums(before: $0, after: $0) }
         var contents: [[UInt8]] = []
         for kind in kinds {

@@ -32,7 +32,7 @@ final class LogDeletions {
     }
 
     /// The most logs of a job in the background. The lane frees them in one turn, but each job rewrites the
-    /// checkpoint files.
+    /// checkpoint files, so it takes a third of those that wait if that is more.
     var jobLimit = 2_000
 
     private let store: LogStore
@@ -110,7 +110,7 @@ final class LogDeletions {
         guard scheduled.insert(directory.path).inserted else { return }
         worker.later(in: directory) { [self] in
             scheduled.remove(directory.path)
-            startJob(in: directory, limit: jobLimit)
+            startJob(in: directory, limit: max(jobLimit, entries.count / 3))
         }
     }
 

@@ -63,7 +63,7 @@ public struct InventoryFile: Sendable, Equatable {
         if let partition = scrub.partition { writer.write(partition: partition) }
         writer.write(scrub.offset.rawValue)
         writer.write(Int32(logs.count))
-        for (partition, log) in logs.sorted(by: { $0.key.precedes($1.key) }) {
+        for (partition, log) in logs.sortedByPartition {
             writer.write(partition: partition)
             for offset in [log.recoveryPoint, log.logStartOffset, log.highWatermark, log.firstDirtyOffset] {
                 writer.write(optional: offset?.rawValue)
@@ -251,5 +251,14 @@ private struct FieldReader {
 
     private mutating func digest() throws(Malformed) -> IndexDigest {
         IndexDigest(byteCount: Int(try number() as UInt32), checksum: try number())
+    }
+}
+
+extension Dictionary where Key == TopicPartition {
+    /// Sorts the keys alone, because each comparison of two entries would copy their values.
+    var sortedByPartition: [Element] {
+        var sorted = ContiguousArray(keys)
+        sorted.sort { $0.precedes($1) }
+        return sorted.compactMap { key in self[key].map { (key, $0) } }
     }
 }

@@ -63,7 +63,8 @@ struct SnapshotDraft {
 
     func write(sync: Bool) throws(IOError) {
         let file = try fileSystem.open(path, .createOrOpen)
-        try file.truncate(to: 0)
+        // ext4 starts writing a truncated file when it is closed, even a new one.
+        if try file.byteCount() > 0 { try file.truncate(to: 0) }
         try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
         if sync { try file.sync(.data) }
     }

@@ -241,6 +241,8 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         try readRecords(item, from: leader, room, verifies: !leader.inSyncReplicas.contains(follower.nodeID))
         if item.sessionPart != nil, isAtCommittedEnd(item), asked.fetchOffset == leader.log.writtenEndOffset,
             leader.hasAllInSync(follower: follower.nodeID)
+                // With few partitions, reading them again is cheap and brings the follower in sync sooner.
+                || items.count > SlicedWork.sliceBudget && leader.park(follower: follower.nodeID)
         {
             markComplete(item, at: leader)
         }
