@@ -1,3 +1,5 @@
+internal import Base
+
 /// How much a node uses of one of its limits.
 struct LimitUse: Sendable {
     let count: Int
