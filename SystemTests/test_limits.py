@@ -135,3 +135,30 @@ def test_more_acls_than_one_request_may_create_are_restored(system):
     source.dmq("backup saved")
     target.dmq("restore saved")
     assert target.dmq("acl list").count("reader") == 10_002
+
+
+def site_with_few_files(system, monkeypatch):
+    wrapper = system.new_path("dmq")
+    wrapper.write_text(f'#!/bin/sh\nulimit -n 256\nexec "{system.dmq}" "$@"\n')
+    wrapper.chmod(0o755)
+    monkeypatch.setattr(system, "dmq", wrapper)
+    return quiet_site(system, {})
+
+
+def test_a_node_starts_with_more_partitions_than_files(system, monkeypatch):
+    site = site_with_few_files(system, monkeypatch)
+    site.dmq("topic create many --partitions 400")
+    site.broker.kill()
+    site.start()
+    logs = [file.read_text() for file in system.folder.glob("*.log")]
+    assert logs
+    assert not any("log cannot be opened" in log for log in logs)
+
+
+def test_health_warns_of_open_files(system, monkeypatch):
+    site = site_with_few_files(system, monkeypatch)
+    host, port = site.address.split(":")
+    with ExitStack() as peers:
+        for _ in range(192):
+            peers.enter_context(socket.create_connection((host, int(port))))
+        expect_warning(site, "of 256 files open (ulimit -n")

@@ -13,19 +13,22 @@ extension BrokerNode {
         lanes.first.service(LimitWatch.self).add {
             let http = httpConnectionCount()
             // Before Linux 6.2, counting the descriptors themselves would stop the lane for milliseconds.
-            let files = connections.count + http + segments.usedCount
+            let files = connections.count + http + segments.usedCount + Self.otherFileCount
             return [
                 LimitUse(
                     Self.allocatedByteCount >> 20, of: budget >> 20, "MiB of memory in use",
                     setting: BrokerSettings.memoryBytes.name),
                 LimitUse(
                     files, of: (try? OpenFileLimit.current()) ?? .max,
-                    "files open for connections and segments", setting: "ulimit -n, LimitNOFILE"),
+                    "files open", setting: "ulimit -n, LimitNOFILE"),
                 LimitUse(
                     http, of: httpLimit, "HTTP connections", setting: BrokerSettings.httpConnections.name),
             ]
         }
     }
+
+    /// About what listeners, lanes, journals and links to other nodes take.
+    private static let otherFileCount = 40
 
     /// Resident memory without mapped files, which the kernel can take back; 0 if it is unknown.
     private static var allocatedByteCount: Int {

@@ -55,7 +55,7 @@ extension LogStore {
         var recovered: [RecoveredPartition] = []
         var start = 0
         while start < found.count {
-            let end = min(start + Self.logsPerRound, found.count)
+            let end = min(start + logsPerRound, found.count)
             let unsynced = read(Array(found[start..<end]), run, progress, recover)
             let synced = sync(unsynced, run, progress)
             for log in synced { log.releaseFiles() }
@@ -73,8 +73,8 @@ extension LogStore {
     }
 
     /// The number of logs that are recovered before all of them are synced together. It is limited because
-    /// each log holds a file descriptor until it is synced.
-    private static let logsPerRound = 256
+    /// each log holds a few file descriptors until it is synced.
+    private var logsPerRound: Int { min(max((configuration.descriptorLimit ?? .max) / 16, 1), 256) }
     /// The number of logs per log directory that are synced concurrently, one thread each. A disk's sync
     /// throughput grows with concurrency up to about this number.
     private static let logsInSync = 16

@@ -168,7 +168,7 @@ extension Socket {
     /// How much memory the kernel may use for received bytes. It grows while a fast peer is read quickly.
     public var receiveBufferByteCount: Int { Int((try? option(SOL_SOCKET, SO_RCVBUF)) ?? 0) }
 
-    /// Stops or resumes that growth (SO_BUF_LOCK). Kernels before 5.14 refuse it, which is ignored.
+    /// Stops or resumes that growth (SO_BUF_LOCK). Kernels before 5.15 refuse it, which is ignored.
     public func lockReceiveBuffer(_ isLocked: Bool) {
         let (bufferLock, receiveFlag): (Int32, Int32) = (72, 2)
         guard let flags = try? option(SOL_SOCKET, bufferLock) else { return }
