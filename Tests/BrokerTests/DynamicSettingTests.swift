@@ -7,6 +7,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import RaftController
 
 /// Every setting that says that it takes effect at once has to: what it is read for is looked at, not what is
 /// stored.
@@ -51,6 +52,7 @@ struct DynamicSettingTests {
     ]
 
     private static let ofBrokers: [String: Values] = [
+        "dmq.broker.partitions.max": Values("1000", "2000"),
         "max.connections": Values("1000", "2000"), "max.connections.per.ip": Values("1000", "2000"),
         "max.connections.per.ip.overrides": Values("10.0.0.1:7", "10.0.0.1:8"),
         "max.connection.creation.rate": Values("1000", "2000"),
@@ -147,6 +149,8 @@ struct DynamicSettingTests {
                 if let balancer = lane.controller.host?.balancer { lines.append("\(balancer.settings)") }
                 if let policy = lane.controller.host?.controller.policy {
                     lines.append("\(policy.allowsUncleanLeaders)")
+                    let limit = PartitionLimit(core.metadata, fallback: policy.partitionLimit)
+                    lines.append("partitions \(limit.limit(of: core.nodeID))")
                 }
             }
             found.withLock { $0 += lines }

@@ -5,7 +5,7 @@ internal import SystemIO
 extension Lane {
     /// Runs a step that may take long. If it makes the turn long, the log names `cause`.
     public func attribute(to cause: @autoclosure () -> String, _ step: () -> Void) {
-        guard turnMeter != nil else { return step() }
+        guard turnMeter != nil, log.threshold.level <= .info else { return step() }
         let start = timeSource.monotonicNanoseconds()
         step()
         turnMeter?.noteStep(from: start, to: timeSource.monotonicNanoseconds(), cause)
@@ -18,7 +18,8 @@ extension Lane {
     func readTurnMeter() {
         let (now, requestCount) = (now, counters.requests.value)
         let earlierCount = exchange(&meteredRequestCount, with: requestCount)
-        guard let turn = turnMeter?.read(cpu: Self.cpuNanoseconds(), at: now) else { return }
+        guard let turn = turnMeter?.read(cpu: Self.cpuNanoseconds(), at: now), log.threshold.level <= .info
+        else { return }
         longTurns.write(
             .info, "long turn", now: now,
             [

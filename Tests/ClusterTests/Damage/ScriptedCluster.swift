@@ -36,7 +36,11 @@ final class ScriptedCluster {
     static func run(variant: Int = 0, seed: UInt64? = nil, _ script: (ScriptedCluster) throws -> Void) throws
     {
         for seed in seed.map({ $0..<$0 + 1 }) ?? Seeds.range(1, cost: 100) {
-            run(try ClusterSimulation(seed: seed * 100 + UInt64(variant), faults: [], serverCount: 3), script)
+            let simulation = try ClusterSimulation(
+                seed: seed * 100 + UInt64(variant), faults: [], serverCount: 3)
+            // Scripts fetch dozens of partitions at once, and would take a full cache's refusals for damage.
+            simulation.settingChanges["dmq.open.segments.max"] = "0"
+            run(simulation, script)
         }
     }
 

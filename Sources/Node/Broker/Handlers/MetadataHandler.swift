@@ -188,7 +188,7 @@ enum MetadataHandler {
 
     /// Responses with more partitions are built on a worker. Producers ask for fewer, and should not wait
     /// behind large listings.
-    static let lanePartitionLimit = 5_000
+    private static let lanePartitionLimit = 5_000
 
     private static func respond(
         _ request: MetadataRequest, _ context: RequestContext, partitionCount: Int,

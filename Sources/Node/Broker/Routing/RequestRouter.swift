@@ -118,8 +118,8 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         if api.traits.contains(.namesKeystores), let change = KeystoreChange(frame, parsed, context) {
             return change.validate { [self] in forwardOrServe(api, frame, parsed, context) }
         }
-        // Small requests for records are too frequent to be timed.
-        if api.key == .produce || api.key == .fetch, frame.byteCount <= Self.untimedByteCount {
+        // Produce requests and small fetches are too frequent to be timed.
+        if api.key == .produce || api.key == .fetch && frame.byteCount <= Self.untimedByteCount {
             return forwardOrServe(api, frame, parsed, context)
         }
         core.lane.attribute(to: "\(parsed.header.name) from \(ticket.connection.peer)") {

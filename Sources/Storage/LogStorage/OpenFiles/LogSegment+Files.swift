@@ -50,6 +50,8 @@ extension LogSegment {
         extendDigests()
         openedOffsetIndex?.unmap()
         openedTimeIndex?.unmap()
+        // Its entries were in the heap, so its pages may have left the page cache long ago.
+        if openedTransactionIndex?.claim != nil { cache.distrust(.transactionIndex) }
         openedTransactionIndex?.close()
         closeFile()
         isSuspended = true

@@ -70,4 +70,6 @@ struct SegmentCache {
     func trusts(_ part: Part, _ access: DiskAccess) -> Bool { access.now < expiries[part.rawValue] }
 
     mutating func trust(_ part: Part, _ access: DiskAccess) { expiries[part.rawValue] = access.expiry }
+
+    mutating func distrust(_ part: Part) { expiries[part.rawValue] = 0 }
 }

@@ -116,7 +116,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
 
     /// The most partitions that the lane asks about at a time. The controller refuses a request with more
     /// than 10,000, and every node applies the result of a request in one turn.
-    static let proposalWindow = 1_000
+    private static let proposalWindow = 1_000
 
     private func enqueue(_ proposals: [InSyncProposal]) {
         for proposal in proposals { unsent.append(proposal) }
