@@ -1,6 +1,7 @@
 import Coordinators
 import KafkaProtocol
 import RecordFormat
+import Replication
 import SimulationKit
 import Testing
 
@@ -93,5 +94,21 @@ import Testing
         shard.leadershipConfirmed()
         fixture.settle()
         #expect(shard.isActive)
+    }
+
+    @Test("A stop during a commit sends the client to the next coordinator, and logs no error")
+    func stops() throws {
+        let fixture = try LaneFixture()
+        fixture.lead(Self.partition)
+        let shard = shard(fixture)
+        fixture.settle()
+        var code: ErrorCode?
+        shard.submit(commit(5)) {
+            if case .commit(let answer) = $0 { code = answer.topics[0].partitions[0].errorCode }
+        }
+        fixture.core.replicas.close()
+        shard.end()
+        fixture.settle()
+        #expect(code == .notCoordinator && fixture.sink.lines(containing: "reloading").isEmpty)
     }
 }

@@ -112,6 +112,8 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
         do throws(CoordinatorReplayError) {
             guard try readOn(piece) else { return }
         } catch {
+            // A broker that stops or hands the partition over has nothing to load.
+            if case .replica(.notLeader) = error { return runtime.end(.notCoordinator) }
             core.logger.log(
                 .error, "coordinator cannot be loaded",
                 [LogField("partition", partition), LogField("reason", error)])
@@ -214,8 +216,15 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
             return arm()
         }
         guard runtime.stage == .active, !isOver else { return }
+        // No client was told that these records are stored, so only a failure of the log is an error.
+        let level: LogLevel
+        switch error {
+        case .notLeader, .unknownPartition: return reload()
+        case .notEnoughReplicasAfterAppend: level = .warn
+        default: level = .error
+        }
         core.logger.log(
-            .error, "coordinator records lost, reloading the coordinator",
+            level, "records of a coordinator not committed, reloading the coordinator",
             [LogField("partition", partition), LogField("reason", error)])
         reload()
     }

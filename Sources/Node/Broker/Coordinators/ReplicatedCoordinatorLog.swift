@@ -73,6 +73,7 @@ final class ReplicatedCoordinatorLog: CoordinatorLog, ProduceWaiter {
             return appended.result.lastOffset + 1
         } catch {
             let mapped = ErrorMapping.coordinatorError(error)
+            if case .notLeader = error { throw mapped }
             core.logger.log(
                 .warn, "records of a coordinator not appended",
                 [LogField("partition", partition), LogField("reason", error)])
