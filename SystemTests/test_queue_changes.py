@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from confluent_kafka import Producer
 
 from clusters import WITHOUT_BALANCER, Cluster
 from mirror_sites import Site
@@ -262,3 +263,24 @@ def test_a_queue_that_would_lose_or_mistake_jobs_is_refused(system):
     assert "reserved" in site.dmq("queue create jobs.redrive", 1)
     assert "internal topic" in site.dmq("queue create inner --topic __consumer_offsets", 1)
     assert "there is no queue short" in site.dmq("queue redrive short", 1)
+
+
+def test_read_committed_applies_to_jobs_that_were_read_before_it_was_set(system):
+    site, jobs = plain_queue(system, {"transaction.state.log.num.partitions": 1})
+    producer = Producer({"bootstrap.servers": site.address, "transactional.id": "shop"})
+    producer.init_transactions()
+    for value in ("aborted", "committed", "open"):
+        producer.begin_transaction()
+        for _ in range(2):
+            producer.produce("jobs", value.encode(), partition=0)
+        producer.flush()
+        if value != "open":
+            (producer.abort_transaction if value == "aborted" else producer.commit_transaction)()
+    jobs.send("last")
+    assert jobs.finish(1, "release") == ["aborted"]
+    site.dmq("config set --group jobs share.isolation.level=read_committed")
+    assert jobs.finish(2) == ["committed"] * 2
+    assert not jobs.receive()
+    producer.abort_transaction()
+    assert jobs.finish(1) == ["last"]
+    eventually(lambda: jobs.count("waiting") == 0)

@@ -21,7 +21,7 @@ public struct QueueRules: Equatable, Sendable {
         return pause.addingSaturated(Int64.random(in: 0...pause / 5, using: &random))
     }
 
-    /// How many of `recordCount` records that have failed so often are delivered together; nil for no limit.
+    /// How many of a batch's records are delivered together after so many failures; nil for no limit.
     /// As in Kafka, ever smaller portions keep a record that crashes its consumer from taking others with it.
     func portion(of recordCount: Int, deliveryCount: Int16) -> Int? {
         let threshold = max(2, (deliveryLimit + 1) / 2)

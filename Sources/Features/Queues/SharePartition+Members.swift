@@ -37,8 +37,9 @@ extension SharePartition {
         var offered = ready.runs(in: batch, limit: delivery.room)
         guard let first = offered.first else { return false }
         var isLast = false
-        if let portion = rules.portion(of: first.offsets.count, deliveryCount: first.value) {
-            delivery.room = delivery.records.isEmpty ? min(delivery.room, portion) : 0
+        let batchCount = batch.clamped(to: 0..<nextOffset).count
+        if let portion = rules.portion(of: batchCount, deliveryCount: first.value) {
+            delivery.room = delivery.records.isEmpty ? min(delivery.room, portion, first.offsets.count) : 0
         } else if let suspect = offered.firstIndex(where: {
             rules.portion(of: 1, deliveryCount: $0.value) != nil
         }) {

@@ -41,6 +41,8 @@ public final class SharePartition {
     public var rules: QueueRules
     /// The first offset that has not been read from the log.
     public private(set) var nextOffset: Int64
+    /// Records before this offset may have been admitted whatever the outcome of their transactions.
+    public var uncheckedEndOffset: Int64 = 0
     private var logStartOffset: Int64 = 0
     private var deadCount: Int64
     private var expiredCount: Int64
@@ -163,7 +165,7 @@ public final class SharePartition {
         failedAhead.remove(0..<nextOffset)
     }
 
-    /// Finishes the ready records among `offsets`, which compaction has removed since they were read.
+    /// Finishes the ready records among `offsets`, which have turned out to be compacted or aborted.
     public func discard(_ offsets: Range<Int64>) {
         for run in ready.runs(in: offsets) { finish(run.offsets, as: .archived, deliveryCount: run.value) }
         ready.remove(offsets)

@@ -125,6 +125,8 @@ private final class Queue {
             try queue.say(.release, 0..<size)
         }
         #expect(queue.state.startOffset == 1 && queue.state.figures(endOffset: 16).dead == 1)
+        for offset in 1..<8 as Range<Int64> { #expect(queue.take() == [offset..<offset + 1]) }
+        #expect(queue.take() == [8..<16])
     }
 
     @Test("a back-off grows to its maximum, holds no lock, and outlasts the leader")

@@ -104,8 +104,9 @@ final class DeadLetterWriter {
                 let source = core.metadata.topics[queue.partition.topic]
             {
                 let limit = Int32(clamping: core.topicSettings(source)[size] * sizeFactor)
-                queue.service.createTopic(
-                    .init(name: name, configuration: [flag.name: "true", size.name: "\(limit)"]))
+                var new = InternalTopics.new(name, core)
+                new.configuration = [flag.name: "true", size.name: "\(limit)"]
+                queue.service.createTopic(new)
             }
             throw QueueRefusal(.unknownTopicOrPartition, "topic \(name) does not exist")
         }

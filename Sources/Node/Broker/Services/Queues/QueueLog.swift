@@ -13,6 +13,8 @@ struct QueueLog {
         let header: RecordBatchHeader
         let file: any File
         let position: Int64
+        /// Whether the group must not get it because of its transaction. Only `readOn` finds that out.
+        var isAborted = false
 
         var offsets: Range<Int64> { header.baseOffset.rawValue..<header.nextOffset.rawValue }
     }
@@ -61,18 +63,24 @@ struct QueueLog {
         return try batches(in: slice)
     }
 
-    /// The same for a sequential read, with the transactions whose records the group must not get.
-    func readOn(from offset: Int64, byteCount: Int) throws(LogError) -> (
-        batches: [Batch], aborted: [AbortedTransaction]
-    ) {
-        guard let found = try find(offset, byteCount), let slice = found.slice else { return ([], []) }
+    /// The same for a sequential read, which also marks aborted batches under `read_committed`.
+    func readOn(from offset: Int64, byteCount: Int) throws(LogError) -> [Batch] {
+        guard let found = try find(offset, byteCount), let slice = found.slice else { return [] }
         if slice.isBackfill { coldReads.continueBackfill(of: log, with: slice) }
         var aborted = readsCommitted ? found.abortedTransactions : []
         if readsCommitted && Offset(offset) >= log.logStartOffset {
             aborted = try log.abortedTransactions(
                 from: Offset(offset), upTo: slice.nextOffset, access: access)
         }
-        return (try batches(in: slice), aborted)
+        let byProducer = Dictionary(grouping: aborted, by: \.producerID)
+        var batches = try batches(in: slice)
+        for index in batches.indices where batches[index].header.attributes.isTransactional {
+            let header = batches[index].header
+            batches[index].isAborted = byProducer[header.producerID, default: []].contains {
+                $0.firstOffset <= header.lastOffset && header.baseOffset <= $0.lastOffset
+            }
+        }
+        return batches
     }
 
     /// Makes sure that the batches with these ascending offsets are in memory.

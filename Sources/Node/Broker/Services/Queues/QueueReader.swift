@@ -47,15 +47,13 @@ struct QueueReader {
     /// Reads on until `count` records are ready.
     mutating func admit(untilReady count: Int) throws(LogError) {
         while state.readyCount < count, budget > 0, state.mayRead {
-            let (batches, transactions) = try log.readOn(
-                from: state.nextOffset, byteCount: Self.sliceByteCount)
+            let batches = try log.readOn(from: state.nextOffset, byteCount: Self.sliceByteCount)
             guard let first = batches.first, let last = batches.last else { return }
             let offsets = first.offsets.lowerBound..<last.offsets.upperBound
-            let aborted = Dictionary(grouping: transactions, by: \.producerID)
             recordByteCount = 1 + batches.reduce(0) { $0 + $1.header.byteCount } / offsets.count
             for batch in batches where batch.offsets.upperBound > state.nextOffset {
                 if state.keyByteCount > Self.earlyKeyByteCount, dueTime(batch) > now.wallClock { return }
-                try admit(batch, aborted[batch.header.producerID] ?? [])
+                try admit(batch)
                 if budget <= 0 { return }
             }
             budget -= 100 + batches.count
@@ -67,13 +65,11 @@ struct QueueReader {
         return delay > 0 ? batch.header.maxTimestamp.rawValue.addingSaturated(delay) : 0
     }
 
-    private mutating func admit(_ batch: QueueLog.Batch, _ aborted: [AbortedTransaction]) throws(LogError) {
+    private mutating func admit(_ batch: QueueLog.Batch) throws(LogError) {
         let header = batch.header
-        let isAborted =
-            header.attributes.isTransactional
-            && aborted.contains { $0.firstOffset <= header.lastOffset && header.baseOffset <= $0.lastOffset }
+        if header.attributes.isTransactional && !log.readsCommitted { state.uncheckedEndOffset = batch.offsets.upperBound }
         let time = dueTime(batch)
-        if header.attributes.isControl || isAborted {
+        if header.attributes.isControl || batch.isAborted {
             // Skipping is final, so it relies on no header whose CRC is unchecked.
             try log.forEachRecord(of: batch) { _ in }
         } else if settings.ordersKeys || settings.readsDeliveryTimes
@@ -116,7 +112,7 @@ struct QueueReader {
 
     /// Locks ready records for a fetch, oldest first, and adds their batches to `regions`. After an error,
     /// both are consistent and have the records found until then.
-    func fill(_ delivery: inout Delivery, _ regions: inout [DeliveredBytes], for fetch: ShareExchange)
+    mutating func fill(_ delivery: inout Delivery, _ regions: inout [DeliveredBytes], for fetch: ShareExchange)
         throws(LogError)
     {
         var offset: Int64 = 0
@@ -124,7 +120,9 @@ struct QueueReader {
             let count = min(run.count, delivery.room, fetch.demand.recordCount)
             if count == 0 { return }
             let byteCount = min(count * recordByteCount, Self.sliceByteCount)
-            let batches = try log.batches(from: run.lowerBound, byteCount: byteCount)
+            // The group may have changed to read_committed since these records were admitted.
+            let isUnchecked = log.readsCommitted && run.lowerBound < state.uncheckedEndOffset
+            let batches = isUnchecked ? try log.readOn(from: run.lowerBound, byteCount: byteCount) : try log.batches(from: run.lowerBound, byteCount: byteCount)
             guard let last = batches.last, last.offsets.upperBound > run.lowerBound else { return }
             offset = run.lowerBound
             for batch in batches where delivery.room > 0 {
@@ -132,6 +130,12 @@ struct QueueReader {
                     batch.header.recordCount == 0 ? batch.offsets.upperBound : batch.offsets.lowerBound
                 if offset < firstPresent { state.discard(offset..<firstPresent) }
                 offset = batch.offsets.upperBound
+                if batch.isAborted {
+                    try log.forEachRecord(of: batch) { _ in }
+                    state.discard(batch.offsets)
+                    budget -= 10 + Int(batch.header.recordCount)
+                    if budget <= 0 { return }
+                }
                 let isTaken = state.acquire(batch.offsets, for: &delivery) {
                     fetch.grant($0, byteCount: batch.header.byteCount)
                 }
