@@ -192,3 +192,28 @@ def test_a_mirror_reads_credentials_from_a_file_and_sends_them_only_where_it_say
     west.dmq("mirror promote m")
     west.broker.stop()
     assert b"secret" not in max(west.data.glob("__cluster_metadata-0/*.log")).read_bytes()
+
+
+def test_a_pattern_follows_the_permissions_of_its_consumer(system):
+    beats = {f"group.consumer.{bound}heartbeat.interval.ms": 100 for bound in ("", "min.")}
+    site, address = guarded(system, beats)
+    site.dmq("topic create events.a events.b")
+    site.dmq("acl add admin read group:g")
+    site.dmq("acl add admin read topic:events.a")
+    login = dict(line.split("=") for line in LOGIN.split())
+    login |= {"bootstrap.servers": address, "security.protocol": "SASL_PLAINTEXT"}
+    operator = AdminClient({"bootstrap.servers": site.address})
+    with contextlib.closing(Consumer({**login, "group.id": "g", "group.protocol": "consumer"})) as consumer:
+
+        def assigned():
+            consumer.poll(0)
+            answer = operator.describe_consumer_groups(["g"])["g"]
+            members = [] if answer.exception() else answer.result().members
+            return {part.topic for member in members for part in member.target_assignment.topic_partitions}
+
+        consumer.subscribe(["^events.*"])
+        assert eventually(assigned) == {"events.a"}
+        site.dmq("acl add admin read topic:events.b")
+        eventually(lambda: assigned() == {"events.a", "events.b"})
+        site.dmq("acl add admin all topic:events.a --deny")
+        eventually(lambda: assigned() == {"events.b"})

@@ -43,13 +43,13 @@ struct ConsumerGroupTests {
         var client = try node.client()
         try create(client, "logs-1", 2)
         let first = try ask(client, enter("a", names: nil, pattern: "logs-.*"))
-        #expect(first.errorCode == .none && first.memberEpoch == 1)
+        #expect(first.errorCode == .none && first.memberEpoch == 2)
         let assignment = try #require(first.assignment?.topicPartitions.first)
         #expect(assignment.partitions == [0, 1])
         // A topic that comes is noticed.
         try create(client, "logs-2", 3)
-        var answer = try ask(client, beat("a", 1))
-        #expect(answer.memberEpoch == 2)
+        var answer = try ask(client, beat("a", 2))
+        #expect(answer.memberEpoch == 3)
         #expect(answer.assignment?.topicPartitions.flatMap(\.partitions).count == 5)
 
         func commit(_ id: TopicID, _ epoch: Int32, _ partition: Int32 = 0) throws -> ErrorCode? {
@@ -63,20 +63,20 @@ struct ConsumerGroupTests {
                     ]), version: 10
             ).topics.first?.partitions.first?.errorCode
         }
+        #expect(try commit(assignment.topicID, 3) == ErrorCode.none)
         #expect(try commit(assignment.topicID, 2) == ErrorCode.none)
-        #expect(try commit(assignment.topicID, 1) == ErrorCode.none)
         let later = try #require(answer.assignment?.topicPartitions.first { $0.partitions.count == 3 })
-        #expect(try commit(later.topicID, 1) == .staleMemberEpoch)
-        #expect(try commit(assignment.topicID, 2, 9) == .unknownTopicOrPartition)
+        #expect(try commit(later.topicID, 2) == .staleMemberEpoch)
+        #expect(try commit(assignment.topicID, 3, 9) == .unknownTopicOrPartition)
         let strange = TopicID(UniqueID(high: 1, low: 2))
-        #expect(try commit(strange, 2) == .unknownTopicID)
+        #expect(try commit(strange, 3) == .unknownTopicID)
         let fetched = try client.ask(
             OffsetFetchRequest(groups: [
                 .init(
-                    groupID: "group", memberID: "a", memberEpoch: 2,
+                    groupID: "group", memberID: "a", memberEpoch: 3,
                     topics: [
-                        .init(topicID: assignment.topicID, partitionIndexes: [0]),
                         .init(topicID: strange, partitionIndexes: [0]),
+                        .init(topicID: assignment.topicID, partitionIndexes: [0]),
                     ]), .init(groupID: "group", topics: nil),
             ]), version: 10)
         let topics = fetched.groups[0].topics
@@ -88,8 +88,8 @@ struct ConsumerGroupTests {
 
         node = try TestNode(lanes: lanes, in: directory)
         client = try node.client()
-        answer = try ask(client, beat("a", 2))
-        #expect(answer.errorCode == .none && answer.memberEpoch == 2)
+        answer = try ask(client, beat("a", 3))
+        #expect(answer.errorCode == .none && answer.memberEpoch == 3)
         let described = try client.ask(ConsumerGroupDescribeRequest(groupIDs: ["group", "none"]), version: 1)
         #expect(described.groups.map(\.errorCode) == [.none, .groupIDNotFound])
         #expect(described.groups[0].groupState == "Stable" && described.groups[0].members.count == 1)
@@ -146,7 +146,7 @@ struct ConsumerGroupTests {
         try client.metadata(["events"])
         #expect(try ask(client, enter("a")).heartbeatIntervalMilliseconds == 5_000)
         #expect(try alter(client, "heartbeat.interval.ms", "14000").0 == .none)
-        #expect(try ask(client, beat("a", 1)).heartbeatIntervalMilliseconds == 14_000)
+        #expect(try ask(client, beat("a", 2)).heartbeatIntervalMilliseconds == 14_000)
         for (name, value, reason) in [
             ("heartbeat.interval.ms", "4999", "group.consumer.min.heartbeat.interval.ms"),
             ("heartbeat.interval.ms", "15001", "group.consumer.max.heartbeat.interval.ms"),
@@ -158,7 +158,7 @@ struct ConsumerGroupTests {
             let (code, message) = try alter(client, name, value)
             #expect(code == .invalidConfig && message.contains(reason), "\(name)=\(value): \(message)")
         }
-        #expect(try ask(client, beat("a", 1)).heartbeatIntervalMilliseconds == 14_000)
+        #expect(try ask(client, beat("a", 2)).heartbeatIntervalMilliseconds == 14_000)
         node.stop()
 
         // After a restart, changed limits also apply to existing groups.
@@ -169,7 +169,7 @@ struct ConsumerGroupTests {
                 ("group.consumer.session.timeout.ms", "8000"),
             ], in: directory)
         client = try node.client()
-        #expect(try ask(client, beat("a", 1)).heartbeatIntervalMilliseconds == 9_000)
+        #expect(try ask(client, beat("a", 2)).heartbeatIntervalMilliseconds == 9_000)
         #expect(try alter(client, "heartbeat.interval.ms", "7500").0 == .none)
         let (code, message) = try alter(client, "session.timeout.ms", "7000")
         #expect(code == .invalidConfig && message.contains("is not below"), "\(message)")

@@ -76,17 +76,17 @@ struct GroupCommandTests {
             try broker.dmq("group", "describe", "watchers", "--members", "--json").objects().first)
         #expect(
             described["state"] as? String == "Reconciling" && described["assignor"] as? String == "uniform")
-        #expect(described["epoch"] as? Int == 2 && described["assignmentEpoch"] as? Int == 2)
+        #expect(described["epoch"] as? Int == 3 && described["assignmentEpoch"] as? Int == 3)
         let members = try #require(described["members"] as? [NSDictionary])
         try #require(members.count == 2)
         #expect(members[0]["member"] as? String == "first" && members[0]["instance"] as? String == "one")
-        #expect(members.map { $0["epoch"] as? Int } == [1, 2])
+        #expect(members.map { $0["epoch"] as? Int } == [2, 3])
         #expect(members.map { $0["partitions"] as? [String] } == [all, []])
         let targets = members.map { $0["target"] as? [String] ?? [] }
         #expect(targets.map(\.count) == [1, 1] && targets.flatMap { $0 }.sorted() == all)
         let text = try broker.dmq("group", "describe", "watchers").text
         #expect(
-            text.contains("group watchers  Reconciling  2 members  assignor uniform  epoch 2, assigned 2"))
+            text.contains("group watchers  Reconciling  2 members  assignor uniform  epoch 3, assigned 3"))
         let rows = try broker.dmq("group", "describe", "watchers", "--members").lines
         #expect(rows.contains { $0.contains("first") && $0.contains("events-0 events-1") })
         let busy = try broker.dmq("group", "delete", "watchers")

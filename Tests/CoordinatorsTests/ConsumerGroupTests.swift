@@ -17,14 +17,14 @@ import Testing
     func first() throws {
         let node = try node()
         let answer = try #require(node.ask(.enter("a")).beat)
-        #expect(answer.errorCode == .none && answer.memberID == "a" && answer.memberEpoch == 1)
+        #expect(answer.errorCode == .none && answer.memberID == "a" && answer.memberEpoch == 2)
         #expect(answer.heartbeatIntervalMilliseconds == 5_000)
         #expect(answer.partitions == PartitionSet([(node.topics.id("topic"), [0, 1, 2, 3, 4, 5])]))
         #expect(state(node) == .stable)
         // It is told once more, in case the answer was another's, and then no more.
-        #expect(node.ask(.beat("a", 1)).beat?.partitions == answer.partitions)
-        let next = try #require(node.ask(.beat("a", 1)).beat)
-        #expect(next.memberEpoch == 1 && next.assignment == nil)
+        #expect(node.ask(.beat("a", 2)).beat?.partitions == answer.partitions)
+        let next = try #require(node.ask(.beat("a", 2)).beat)
+        #expect(next.memberEpoch == 2 && next.assignment == nil)
         #expect(node.machine.groups.isEmpty)
     }
 
@@ -34,20 +34,22 @@ import Testing
         var (one, two) = (ConsumerClient("a"), ConsumerClient("b"))
         try one.enter(node)
         try two.enter(node)
-        #expect(two.owned.isEmpty && two.epoch == 2 && state(node) == .reconciling)
+        #expect(two.owned.isEmpty && two.epoch == 3 && state(node) == .reconciling)
         let before = one.owned
         // It is told to give back, and stays in its epoch until it has.
         try one.beat(node)
-        #expect(one.epoch == 1 && one.owned.count == 3)
+        #expect(one.epoch == 2 && one.owned.count == 3)
         try two.beat(node)
         #expect(two.owned.isEmpty)
         // It says that it has still what it is to give back.
-        let slow = try #require(node.ask(.beat("a", 1, owned: before)).beat)
-        #expect(slow.memberEpoch == 1)
+        let slow = try #require(node.ask(.beat("a", 2, owned: before)).beat)
+        #expect(slow.memberEpoch == 2)
+        let described = node.ask(.describeConsumer(group: "group")).consumers?.members.first
+        #expect(described?.assignment.topicPartitions.first?.partitions.count == 6)
         try two.beat(node)
         #expect(two.owned.isEmpty)
         try one.beat(node)
-        #expect(one.epoch == 2)
+        #expect(one.epoch == 3)
         try two.beat(node)
         #expect(two.owned.count == 3 && two.owned.intersection(one.owned).isEmpty && state(node) == .stable)
     }
@@ -58,16 +60,16 @@ import Testing
         var two = ConsumerClient("b")
         let all = try #require(node.ask(.enter("a", rebalance: 20_000)).beat?.partitions)
         try two.enter(node)
-        node.ask(.beat("a", 1, owned: all))
+        node.ask(.beat("a", 2, owned: all))
         for _ in 0..<3 {
             node.advance(milliseconds: 6_000)
-            #expect(node.ask(.beat("a", 1, owned: all)).beat?.errorCode == ErrorCode.none)
+            #expect(node.ask(.beat("a", 2, owned: all)).beat?.errorCode == ErrorCode.none)
             try two.beat(node)
         }
         node.advance(milliseconds: 1_999)
         #expect(node.machine.consumerGroups["group"]?.members.count == 2)
         node.advance(milliseconds: 1)
-        #expect(node.ask(.beat("a", 1, owned: all)).beat?.errorCode == .unknownMemberID)
+        #expect(node.ask(.beat("a", 2, owned: all)).beat?.errorCode == .unknownMemberID)
         try two.beat(node)
         #expect(two.owned.count == 6)
     }
@@ -100,23 +102,24 @@ import Testing
         try one.enter(node)
         // The answer to the first heartbeat was lost.
         let again = try #require(node.ask(.enter("a")).beat)
-        #expect(again.memberEpoch == 1 && again.partitions == one.owned)
+        #expect(again.memberEpoch == 2 && again.partitions == one.owned)
         try two.enter(node)
         try one.beat(node)
         try one.beat(node)
-        #expect(one.epoch == 2)
-        #expect(node.ask(.beat("a", 3)).beat?.errorCode == .fencedMemberEpoch)
-        #expect(node.ask(.beat("a", 1)).beat?.errorCode == .fencedMemberEpoch)
-        let lost = try #require(node.ask(.beat("a", 1, owned: one.owned)).beat)
-        #expect(lost.errorCode == .none && lost.memberEpoch == 2 && lost.partitions == one.owned)
+        #expect(one.epoch == 3)
+        #expect(node.ask(.beat("a", 4)).beat?.errorCode == .fencedMemberEpoch)
+        #expect(node.ask(.beat("a", 2)).beat?.errorCode == .fencedMemberEpoch)
+        let lost = try #require(node.ask(.beat("a", 2, owned: one.owned)).beat)
+        #expect(lost.errorCode == .none && lost.memberEpoch == 3 && lost.partitions == one.owned)
         var more = one.owned
         more.insert(node.topics.id("topic"), 5)
         more.insert(node.topics.id("topic"), 0)
         more.insert(node.topics.id("topic"), 3)
-        #expect(node.ask(.beat("a", 1, owned: more)).beat?.errorCode == .fencedMemberEpoch)
-        #expect(node.ask(.enter("a")).beat?.errorCode == .fencedMemberEpoch)
-        #expect(node.ask(.beat("c", 1)).beat?.errorCode == .unknownMemberID)
-        #expect(node.ask(.beat("a", 1, group: "none")).beat?.errorCode == .groupIDNotFound)
+        #expect(node.ask(.beat("a", 2, owned: more)).beat?.errorCode == .fencedMemberEpoch)
+        // A fenced member may join again at once.
+#expect(node.ask(.enter("a")).beat?.partitions == one.owned)
+        #expect(node.ask(.beat("c", 2)).beat?.errorCode == .unknownMemberID)
+        #expect(node.ask(.beat("a", 2, group: "none")).beat?.errorCode == .groupIDNotFound)
     }
 
     @Test("a member that leaves frees what it has at once")
@@ -128,7 +131,7 @@ import Testing
         let answer = try #require(node.ask(.beat("a", -1)).beat)
         #expect(answer.errorCode == .none && answer.memberEpoch == -1 && answer.memberID == "a")
         try two.beat(node)
-        #expect(two.owned.count == 6 && two.epoch == 3)
+        #expect(two.owned.count == 6 && two.epoch == 4)
         #expect(node.ask(.beat("a", -1)).beat?.errorCode == .unknownMemberID)
         node.ask(.beat("b", -1))
         #expect(state(node) == .empty)
@@ -163,22 +166,22 @@ import Testing
         try one.beat(node)
         try two.beat(node)
         #expect(node.ask(.enter("x", instance: "one")).beat?.errorCode == .unreleasedInstanceID)
-        #expect(node.ask(.beat("x", 2, instance: "one")).beat?.errorCode == .fencedInstanceID)
-        #expect(node.ask(.beat("a", 2, instance: "two")).beat?.errorCode == .unknownMemberID)
+        #expect(node.ask(.beat("x", 3, instance: "one")).beat?.errorCode == .fencedInstanceID)
+        #expect(node.ask(.beat("a", 3, instance: "two")).beat?.errorCode == .unknownMemberID)
         #expect(node.ask(.beat("a", -2)).beat?.errorCode == .invalidRequest)
         let pause = try #require(node.ask(.beat("a", -2, instance: "one")).beat)
         #expect(pause.errorCode == .none && pause.memberEpoch == -2)
         // What comes late from the time before does not bring it back.
-        let late = GroupRequest.beat("a", 2, instance: "one", owned: one.owned)
+        let late = GroupRequest.beat("a", 3, instance: "one", owned: one.owned)
         #expect(node.ask(late).beat?.errorCode == .fencedMemberEpoch)
         try two.beat(node)
-        #expect(two.owned.count == 3 && two.epoch == 2)
+        #expect(two.owned.count == 3 && two.epoch == 3)
         var back = ConsumerClient("c", instance: "one")
         #expect(try back.enter(node) == .none)
-        #expect(back.owned == one.owned && back.epoch == 2)
+        #expect(back.owned == one.owned && back.epoch == 3)
         try two.beat(node)
-        #expect(two.epoch == 2 && state(node) == .stable)
-        #expect(node.ask(.beat("a", 2, instance: "one")).beat?.errorCode == .fencedInstanceID)
+        #expect(two.epoch == 3 && state(node) == .stable)
+        #expect(node.ask(.beat("a", 3, instance: "one")).beat?.errorCode == .fencedInstanceID)
         // A static member that does not return within the session time-out is removed.
         node.ask(.beat("c", -2, instance: "one"))
         for _ in 0..<9 {
@@ -186,7 +189,7 @@ import Testing
             try two.beat(node)
         }
         #expect(two.owned.count == 6)
-        #expect(node.ask(.beat("c", 2, instance: "one")).beat?.errorCode == .unknownMemberID)
+        #expect(node.ask(.beat("c", 3, instance: "one")).beat?.errorCode == .unknownMemberID)
     }
 
     @Test("a member that joins again under another instance ID is no longer the old one")
@@ -336,10 +339,10 @@ import Testing
         let members = try #require(node.machine.consumerGroups["group"]).members
         func commit(_ member: String, in owner: String) throws -> ErrorCode? {
             let partition = try #require(members[owner]?.assigned.sorted.first?.partitions.first)
-            return node.ask(.commit([("topic", partition, 5)], member: member, generation: 1, version: 9))
+            return node.ask(.commit([("topic", partition, 5)], member: member, generation: 2, version: 9))
                 .commit?.topics[0].partitions[0].errorCode
         }
-        #expect(members["a"]?.epoch == 2)
+        #expect(members["a"]?.epoch == 3)
         #expect(try commit("a", in: "a") == ErrorCode.none)
         #expect(try commit("a", in: "b") == .staleMemberEpoch)
         #expect(try commit("b", in: "b") == .staleMemberEpoch)
@@ -355,11 +358,11 @@ import Testing
                 .commit([("topic", 0, 5)], member: member, generation: epoch, version: version)
             ).commit?.topics[0].partitions[0].errorCode
         }
-        #expect(commit("a", 1) == ErrorCode.none)
-        #expect(commit("a", 2) == .staleMemberEpoch)
-        #expect(commit("b", 1) == .unknownMemberID)
+        #expect(commit("a", 2) == ErrorCode.none)
+        #expect(commit("a", 3) == .staleMemberEpoch)
+        #expect(commit("b", 2) == .unknownMemberID)
         #expect(commit("", -1) == .unknownMemberID)
-        #expect(commit("a", 1, version: 8) == .unsupportedVersion)
+        #expect(commit("a", 2, version: 8) == .unsupportedVersion)
         func fetch(_ member: String?, _ epoch: Int32) -> ErrorCode? {
             node.ask(
                 .fetch(
@@ -368,8 +371,9 @@ import Testing
                         topics: [.init(name: "topic", partitionIndexes: [0])]), requireStable: false)
             ).fetch?.errorCode
         }
-        #expect(fetch(nil, -1) == ErrorCode.none && fetch("a", 1) == ErrorCode.none)
-        #expect(fetch("a", 7) == .staleMemberEpoch && fetch("b", 1) == .unknownMemberID)
+        #expect(fetch(nil, -1) == ErrorCode.none && fetch("a", 2) == ErrorCode.none)
+        #expect(fetch("a", 8) == .staleMemberEpoch && fetch("b", 2) == .unknownMemberID)
+        #expect(node.ask(.deleteOffsets(.init(groupID: ""))).deleteOffsets?.errorCode == .invalidGroupID)
         let deletion = OffsetDeleteRequest(
             groupID: "group", topics: [.init(name: "topic", partitions: [.init(partitionIndex: 0)])])
         #expect(
@@ -417,10 +421,10 @@ import Testing
         try one.enter(node)
         let described = try #require(node.ask(.describeConsumer(group: "group")).consumers)
         #expect(described.errorCode == .none && described.groupState == "Stable")
-        #expect(described.groupEpoch == 1 && described.assignmentEpoch == 1)
+        #expect(described.groupEpoch == 2 && described.assignmentEpoch == 2)
         #expect(described.assignorName == "uniform")
         let member = try #require(described.members.first)
-        #expect(member.memberID == "a" && member.instanceID == "one" && member.memberEpoch == 1)
+        #expect(member.memberID == "a" && member.instanceID == "one" && member.memberEpoch == 2)
         #expect(member.memberType == 1 && member.subscribedTopicNames == ["topic"])
         #expect(member.assignment.topicPartitions.map(\.topicName) == ["topic"])
         #expect(member.assignment == member.targetAssignment)

@@ -162,4 +162,14 @@ import Testing
             #expect(reply.join?.errorCode == .inconsistentGroupProtocol)
         }
     }
+
+    @Test("a group above a lowered maximum size goes on as soon as its surplus member is refused")
+    func loweredSize() throws {
+        let node = try GroupNode()
+        let ids = try node.stableGroup(3)
+        node.settings.maximumSize = 2
+        try node.crash()
+        let replies = ids.map { node.ask(.join($0)) }
+        #expect(replies.map(\.join?.errorCode) == [ErrorCode.none, ErrorCode.none, .groupMaxSizeReached])
+    }
 }

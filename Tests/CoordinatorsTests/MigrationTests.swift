@@ -71,7 +71,8 @@ import Testing
                 .partitions[0]
                 .errorCode
         }
-        #expect(commit(ids[0], generation) == .illegalGeneration)
+        #expect(commit(ids[0], generation) == ErrorCode.none)
+#expect(commit(ids[1], generation) == .illegalGeneration)
         #expect(commit(ids[0], generation + 1) == ErrorCode.none)
         #expect(try node.offset("topic", 0) == 5)
         try node.crash()
@@ -135,7 +136,6 @@ import Testing
         // A group without members may be either.
         node.ask(.leave(ids.map { ($0, nil) }))
         #expect(node.machine.consumerGroups["group"]?.state == .empty)
-        #expect(node.ask(.join()).join?.errorCode == .coordinatorLoadInProgress)
         #expect(node.ask(.join()).join?.errorCode == .memberIDRequired && node.machine.consumerGroups.isEmpty)
     }
 
@@ -159,19 +159,19 @@ import Testing
         try new.enter(node)
         #expect(node.ask(.join(type: "connect")).join?.errorCode == .inconsistentGroupProtocol)
         #expect(node.ask(.join("new")).join?.errorCode == .unknownMemberID)
-        #expect(node.ask(.beat("new", 1)).beat?.errorCode == ErrorCode.none)
+        #expect(node.ask(.beat("new", 2)).beat?.errorCode == ErrorCode.none)
         let id = try #require(node.ask(.join()).join).memberID
         let joined = try #require(node.ask(.join(id)).join)
-        #expect(joined.errorCode == .none && joined.generationID == 2)
-        #expect(node.ask(.sync(id, 1)).sync?.errorCode == .illegalGeneration)
-        #expect(try partitions(try #require(node.ask(.sync(id, 2)).sync).assignment).isEmpty)
-        #expect(node.ask(.heartbeat(id, 2)).heartbeat == ErrorCode.none)
+        #expect(joined.errorCode == .none && joined.generationID == 3)
+        #expect(node.ask(.sync(id, 2)).sync?.errorCode == .illegalGeneration)
+        #expect(try partitions(try #require(node.ask(.sync(id, 3)).sync).assignment).isEmpty)
+        #expect(node.ask(.heartbeat(id, 3)).heartbeat == ErrorCode.none)
         try new.beat(node)
         try new.beat(node)
         // What it waits for is free.
-        #expect(node.ask(.heartbeat(id, 2)).heartbeat == .rebalanceInProgress)
-        #expect(node.ask(.join(id)).join?.generationID == 2)
-        #expect(try partitions(try #require(node.ask(.sync(id, 2)).sync).assignment).count == 3)
+        #expect(node.ask(.heartbeat(id, 3)).heartbeat == .rebalanceInProgress)
+        #expect(node.ask(.join(id)).join?.generationID == 3)
+        #expect(try partitions(try #require(node.ask(.sync(id, 3)).sync).assignment).count == 3)
         #expect(
             node.ask(.join("", instance: "x", protocols: ["other"])).join?.errorCode
                 == .inconsistentGroupProtocol)
@@ -179,12 +179,39 @@ import Testing
         var third = ConsumerClient("third")
         try third.enter(node)
         for _ in 0..<13 {
-            _ = node.ask(.heartbeat(id, 2))
+            _ = node.ask(.heartbeat(id, 3))
             try new.beat(node)
             try third.beat(node)
             node.advance(milliseconds: 5_000)
         }
         #expect(node.machine.consumerGroups["group"]?.members.keys.sorted() == ["new", "third"])
-        #expect(node.ask(.heartbeat(id, 2)).heartbeat == .unknownMemberID)
+        #expect(node.ask(.heartbeat(id, 3)).heartbeat == .unknownMemberID)
+    }
+
+    @Test("a static member restarts with the other protocol, and the group follows")
+    func staticMember() throws {
+        let node = try node()
+        let first = node.ask(.join(instance: "one"))
+        node.advance(milliseconds: 3_000)
+        let id = try #require(first.join).memberID
+        node.ask(.sync(id, 1, [(id, try bytes([0, 1, 2, 3, 4, 5]))]))
+        #expect(node.ask(.enter("new", instance: "one")).beat?.partitions?.count == 6)
+        #expect(node.ask(.heartbeat(id, 1, instance: "one")).heartbeat == .fencedInstanceID)
+        let back = try #require(node.ask(.join(instance: "one")).join)
+        node.advance(milliseconds: 0)
+        #expect(back.errorCode == .none && node.machine.consumerGroups.isEmpty)
+        try node.crash()
+        #expect(node.ask(.sync(back.memberID, back.generationID)).sync?.errorCode == .rebalanceInProgress)
+        #expect(node.ask(.join(back.memberID, instance: "one")).join?.leader == back.memberID)
+    }
+
+    @Test("a custom assignor's data in an assignment keeps the group classic")
+    func customAssignment() throws {
+        let node = try node()
+        let first = node.ask(.join(instance: "one", protocols: ["custom"]))
+        node.advance(milliseconds: 3_000)
+        let id = try #require(first.join).memberID
+        node.ask(.sync(id, 1, [(id, try ConsumerProtocolAssignment(userData: [1]).encodedVersioned(1))]))
+        #expect(node.ask(.enter("new")).beat?.errorCode == .groupIDNotFound)
     }
 }

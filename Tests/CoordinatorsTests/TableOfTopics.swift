@@ -76,6 +76,8 @@ struct ConsumerClient {
     let instance: String?
     var epoch: Int32 = 0
     var owned = PartitionSet()
+    /// The topics that its user may not describe.
+    var forbidden: [String] = []
 
     init(_ id: String, instance: String? = nil) {
         self.id = id
@@ -88,16 +90,18 @@ struct ConsumerClient {
         -> ErrorCode
     {
         (epoch, owned) = (0, PartitionSet())
-        return try handleReply(node.ask(.enter(id, instance: instance, topics: topics, pattern: pattern)))
+        return try send(.enter(id, instance: instance, topics: topics, pattern: pattern), to: node)
     }
 
     @discardableResult
     mutating func beat(_ node: GroupNode, topics: [String]? = nil) throws -> ErrorCode {
-        try handleReply(node.ask(.beat(id, epoch, instance: instance, owned: owned, topics: topics)))
+        try send(.beat(id, epoch, instance: instance, owned: owned, topics: topics), to: node)
     }
 
-    private mutating func handleReply(_ reply: Reply) throws -> ErrorCode {
-        let answer = try #require(reply.beat)
+    private mutating func send(_ request: GroupRequest, to node: GroupNode) throws -> ErrorCode {
+        guard case .consumerHeartbeat(let body, var caller) = request else { return .invalidRequest }
+        if !forbidden.isEmpty { caller.mayDescribeTopic = { [forbidden] in !forbidden.contains($0) } }
+        let answer = try #require(node.ask(.consumerHeartbeat(body, caller)).beat)
         guard answer.errorCode == .none else { return answer.errorCode }
         epoch = answer.memberEpoch
         if let partitions = answer.partitions { owned = partitions }

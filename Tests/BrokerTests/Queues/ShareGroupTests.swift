@@ -226,8 +226,8 @@ import Testing
         for partition: Int32 in [0, 1] {
             try a.client.produce("events", TestBatches.batch(count: 50), partition: partition)
         }
-        try a.beat(1)
-        try a.beat(1)
+        try a.beat(2)
+        try a.beat(2)
         #expect(try a.described().members[0].assignment.topicPartitions[0].partitions == [0, 1])
         var served: [Int32] = []
         for _ in 0..<40 {

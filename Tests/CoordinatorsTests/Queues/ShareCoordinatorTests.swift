@@ -121,21 +121,21 @@ private final class StateNode {
         func partitions(_ member: String, _ epoch: Int32) -> [Int32]? {
             beat(member, epoch)?.assignment?.topicPartitions.first?.partitions
         }
-        #expect(beat("a", 1)?.errorCode == .groupIDNotFound)
-        #expect(partitions("a", 0) == [0] && partitions("b", 0) == [0] && partitions("b", 2) == nil)
+        #expect(beat("a", 2)?.errorCode == .groupIDNotFound)
+        #expect(partitions("a", 0) == [0] && partitions("b", 0) == [0] && partitions("b", 3) == nil)
         #expect(
             beat("c", 0)?.errorCode == .groupMaxSizeReached && beat("a", 9)?.errorCode == .fencedMemberEpoch)
         #expect(node.ask(.enter("consumer")).beat?.errorCode == .groupIDNotFound)
         node.setTopic("topic", 2)
-        #expect(partitions("b", 2) == nil)
+        #expect(partitions("b", 3) == nil)
         node.ask(.shareTopics(group: "group", .extend(node.machine.addedPartitions(ofShareGroup: "group"))))
         #expect(
-            partitions("a", 1) == [0, 1] && partitions("b", 2) == [0, 1] && partitions("b", 2) == [0, 1])
+            partitions("a", 2) == [0, 1] && partitions("b", 3) == [0, 1] && partitions("b", 3) == [0, 1])
         try node.crash()
         node.advance(milliseconds: 44_000)
-        #expect(beat("a", 3)?.memberEpoch == 3)
+        #expect(beat("a", 4)?.memberEpoch == 4)
         node.advance(milliseconds: 1000)
-        #expect(beat("b", 3)?.errorCode == .unknownMemberID && beat("a", 3)?.memberEpoch == 4)
+        #expect(beat("b", 4)?.errorCode == .unknownMemberID && beat("a", 4)?.memberEpoch == 5)
         #expect(beat("a", -1)?.memberEpoch == -1)
         node.ask(.delete(group: "group"))
         try node.crash()

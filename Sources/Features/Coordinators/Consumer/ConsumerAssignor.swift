@@ -37,9 +37,10 @@ struct AssignmentSubject {
     /// - Parameters:
     ///   - topics: the subscribed topics by name.
     ///   - patterns: the topic names that each regular expression matches.
+    ///   - hidden: by member, the matching topics that it must not get.
     init(
         _ members: [ConsumerMember], _ topics: NameDictionary<GroupTopic>,
-        _ patterns: NameDictionary<NameSet>,
+        _ patterns: NameDictionary<NameSet>, hidden: NameDictionary<NameSet> = [:],
         previous: (String) -> PartitionSet
     ) {
         self.topics = topics.values.sorted { $0.id < $1.id }
@@ -48,17 +49,19 @@ struct AssignmentSubject {
         struct Said: Hashable {
             let names: [String]
             let pattern: String?
+let hidden: NameSet
         }
         var known: [Said: Int] = [:]
         var distinct: [[Int]: Int] = [:]
         var all: [[Int]] = []
         self.members = members.map { member in
-            let said = Said(names: member.topicNames, pattern: member.pattern)
+            let said = Said(names: member.topicNames, pattern: member.pattern, hidden: hidden[member.id] ?? [])
             let number: Int
             if let found = known[said] {
                 number = found
             } else {
-                let names = NameSet(said.names).union(said.pattern.flatMap { patterns[$0] } ?? [])
+                let matching = said.pattern.flatMap { patterns[$0] } ?? []
+let names = NameSet(said.names).union(matching.subtracting(said.hidden))
                 let own = names.compactMap { places[$0] }.sorted()
                 number = distinct[own] ?? all.count
                 if number == all.count {

@@ -53,6 +53,7 @@ final class ConsumerGroup {
     /// matched. Only these names need to be matched again. Nil means that all topics must be matched.
     /// Each change has one set, whose storage all groups share.
     var changedNames: [NameSet]?
+    var matches = PatternMatches()
 
     init(_ id: String) { self.id = id }
 
@@ -64,6 +65,7 @@ final class ConsumerGroup {
     func forgetDecisions() {
         hasStaleTopics = true
         changedNames = nil
+        matches = PatternMatches()
         lastAssignment = nil
     }
 
@@ -116,6 +118,7 @@ final class ConsumerGroup {
                 forgetInstance(old)
             }
             members[id] = nil
+            matches.forget(id)
             return
         }
         var member = old ?? ConsumerMember(id: id)

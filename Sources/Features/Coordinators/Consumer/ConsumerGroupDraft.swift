@@ -102,11 +102,12 @@ struct ConsumerGroupDraft {
 
     // MARK: Epochs and topics
 
-    /// Increments the group epoch. Further calls on the same draft do nothing.
+    /// Increments the group epoch. Further calls on the same draft do nothing. As in Kafka, epoch 1 stands
+    /// for a new group without members, so the first assignment has epoch 2.
     mutating func bump() {
         if isBumped { return }
         isBumped = true
-        epoch += 1
+        epoch = max(epoch, 1) + 1
         add(.group(group.id, ConsumerGroupMetadataValue(epoch: epoch)))
     }
 
@@ -149,6 +150,13 @@ struct ConsumerGroupDraft {
         newTargets[id] ?? group.targets[id] ?? PartitionSet()
     }
 
+    /// The target without the topics that were hidden from the member after it was computed.
+    func permittedTarget(of member: ConsumerMember) -> PartitionSet {
+        guard let hidden = group.matches.hidden[member.id] else { return target(of: member.id) }
+        let ids = Set(hidden.subtracting(NameSet(member.topicNames)).compactMap { topics[$0]?.id })
+        return target(of: member.id).filter { topic, _ in !ids.contains(topic) }
+    }
+
     private mutating func setTarget(_ id: String, _ target: PartitionSet) {
         newTargets[id] = target
         typealias Topic = ConsumerGroupTargetAssignmentMemberValue.TopicPartition
@@ -171,7 +179,7 @@ struct ConsumerGroupDraft {
         let preferred = preferredAssignor.flatMap(ConsumerAssignor.init(rawValue:))
         let assignor = preferred.flatMap { assignors.contains($0) ? $0 : nil } ?? assignors.first ?? .uniform
         let members = members
-        let subject = AssignmentSubject(members, topics, patterns) { target(of: $0) }
+        let subject = AssignmentSubject(members, topics, patterns, hidden: group.matches.hidden) { target(of: $0) }
         for (member, target) in zip(members, assignor.assign(subject))
         where newTargets[member.id] ?? group.targets[member.id] != target {
             setTarget(member.id, target)
@@ -204,7 +212,7 @@ struct ConsumerGroupDraft {
     /// - Parameter owned: the partitions that the member reports as owned; nil if it has not reported them.
     mutating func reconcile(_ member: ConsumerMember, owned: PartitionSet?) -> ConsumerMember {
         let next = Reconciliation(
-            target: target(of: member.id), epoch: targetEpoch, owned: owned,
+            target: permittedTarget(of: member), epoch: targetEpoch, owned: owned,
             isFree: { [group, removed] topic, partition in
                 group.owner(topic, partition).map { $0 == member.id || removed.contains($0) } ?? true
             }

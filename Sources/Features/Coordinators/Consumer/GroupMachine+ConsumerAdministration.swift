@@ -26,7 +26,7 @@ extension GroupMachine {
                     memberID: member.id, instanceID: member.instanceID, rackID: member.rackID,
                     memberEpoch: member.epoch, clientID: member.clientID, clientHost: member.clientHost,
                     subscribedTopicNames: member.topicNames, subscribedTopicRegex: member.pattern,
-                    assignment: described(member.assigned),
+                    assignment: described(member.held),
                     targetAssignment: described(group.targets[member.id] ?? PartitionSet()),
                     memberType: (member.isClassic ? MemberType.classic : .consumer).rawValue)
             })
@@ -78,7 +78,7 @@ extension GroupMachine {
         if one.epoch < 0 && group.members.isEmpty || one.isInTransaction && !one.isNamed { return nil }
         guard let member = group.members[one.member] else { return .unknownMemberID }
         if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
-        if one.epoch < member.epoch, !member.isClassic, hasHeldAll(member, of: one) { return nil }
+        if one.epoch < member.epoch, hasHeldAll(member, of: one) { return nil }
         return epochProblem(member, one.epoch)
     }
 

@@ -108,10 +108,11 @@ extension GroupMachine {
         var updated = member
         updated.applyHeartbeat(request, caller)
         // Resolve the regular expression first, so that an invalid one leaves the group unchanged.
-        if let pattern = updated.pattern, pattern != member.pattern { try resolve(pattern, &draft, now) }
+        if let pattern = updated.pattern { try resolve(pattern, draft) }
         let isNewSubscription = draft.set(updated)
-        bringUpToDate(&draft, isNewSubscription, now)
-        let isKnown = member.epoch == request.memberEpoch
+        if isNewSubscription { draft.group.matches.forget(id) }
+        let hasNewMatches = checkPermissions(of: updated, caller, &draft, now)
+        bringUpToDate(&draft, isNewSubscription || hasNewMatches, now)
         let next = draft.reconcile(updated, owned: owned)
         note(next, before: member, in: request.groupID, now)
         // If the records create or convert the group, write them atomically, so that a crash cannot leave
@@ -123,7 +124,7 @@ extension GroupMachine {
         let isWhole =
             request.rebalanceTimeoutMilliseconds != -1 && owned != nil
             && (request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil)
-        let isAssignmentNew = !isKnown || next.assigned != member.assigned
+        let isAssignmentNew = isJoining ? !next.assigned.isEmpty : member.epoch != request.memberEpoch || next.assigned != member.assigned
         let isTold =
             tells(MemberKey(group: request.groupID, member: id), isAssignmentNew) || isJoining || isWhole
         return ConsumerGroupHeartbeatResponse(
@@ -166,14 +167,15 @@ extension GroupMachine {
                         .fencedInstanceID,
                         "Static member \(id) with instance id \(instance) was fenced by member \(known.id).")
                 }
-                guard known.isPausing else {
+                // A classic static member stops without leaving, so it never releases its instance ID.
+guard known.isPausing || known.isClassic else {
                     throw GroupRefusal(
                         .unreleasedInstanceID,
                         "Static member \(id) with instance id \(instance) cannot join the group because "
                             + "the instance id is owned by member \(known.id).")
                 }
             }
-            if known.isPausing && isJoining {
+            if isJoining, known.isPausing || known.id != id {
                 let successor = known.successor(id)
                 draft.replace(known, by: successor)
                 return successor
@@ -202,6 +204,8 @@ extension GroupMachine {
         _ member: ConsumerMember, _ epoch: Int32, _ owned: PartitionSet?
     ) throws(GroupRefusal) {
         if epoch == member.epoch { return }
+        // A fenced member gives up its partitions, and joins again under the same ID.
+        if epoch == ConsumerMember.joiningEpoch, !member.isClassic, !member.isPausing { return }
         if epoch < member.epoch, epoch == member.previousEpoch, let owned,
             owned.isSubset(of: member.assigned)
         {
@@ -243,12 +247,11 @@ extension GroupMachine {
         let group = draft.group
         let isDue = isNewSubscription || draft.epoch == 0 || draft.epoch > draft.targetEpoch
         if isDue || group.hasStaleTopics {
-            updatePatterns(&draft, now)
+            prunePatterns(&draft, now)
             let hasChanged = draft.updateTopics(environment)
             workCount += draft.topics.count
             if hasChanged || isNewSubscription || draft.epoch == 0 { draft.bump() }
             group.hasStaleTopics = false
-            group.changedNames = []
         }
         if draft.epoch > draft.targetEpoch && mayAssign(group, now) {
             draft.assign(settings.consumerAssignors)

@@ -69,15 +69,10 @@ extension GroupMachine {
         _ ids: [String], from group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) {
         for id in ids { stopWaiting(MemberKey(group: group.id, member: id)) }
-        if let records = downgrade(group, without: NameSet(ids), now) {
-            effects.records += records
-            return
-        }
+        if downgrade(group, without: NameSet(ids), now, &effects) != nil { return }
         var draft = ConsumerGroupDraft(group)
         for id in ids { draft.remove(id) }
-        for pattern in draft.patterns.keys.sorted() where draft.patternCounts[pattern] == nil {
-            draft.setPattern(pattern, nil, version: 0, timestamp: 0)
-        }
+        prunePatterns(&draft, now)
         draft.bump()
         effects.records += draft.records
     }

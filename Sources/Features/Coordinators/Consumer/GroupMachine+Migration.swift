@@ -65,6 +65,7 @@ extension GroupMachine {
             var assigned = PartitionSet()
             if !member.assignment.isEmpty {
                 guard let given = Self.assignment(member.assignment) else { return nil }
+                guard Self.mayDrop(given.userData, of: chosen) else { return nil }
                 assigned = partitions(given.assignedPartitions.map { ($0.topic, $0.partitions) })
             }
             // If the group leader assigned a partition to several members, only the first one keeps it.
@@ -98,16 +99,17 @@ extension GroupMachine {
 
     // MARK: Downgrade
 
-    /// Returns the records that convert a consumer group, without the members in `gone`, to a classic group;
-    /// nil if it must stay a consumer group.
+    /// Converts a consumer group, without the members in `gone`, to a classic group.
+    /// - Parameter successors: classic members that take their places.
+    /// - Returns: the classic group's protocol; nil if it must stay a consumer group.
     func downgrade(
-        _ group: ConsumerGroup, without gone: NameSet, _ now: CoordinatorMoment
-    ) -> [GroupRecord]? {
+        _ group: ConsumerGroup, without gone: NameSet, successors: [ConsumerMember] = [], _ now: CoordinatorMoment, _ effects: inout Effects
+    ) -> String? {
         // Each departure asks, and in most groups the first member decides.
         guard settings.mayDowngrade, group.members.values.allSatisfy({ $0.isClassic || gone.contains($0.id) })
         else { return nil }
         workCount += group.members.count
-        let left = group.members.sortedByID.filter { !gone.contains($0.id) }
+        let left = successors + group.members.sortedByID.filter { !gone.contains($0.id) }
         guard !left.isEmpty, left.count <= settings.maximumSize, let chosen = Self.commonProtocol(left)
         else { return nil }
         let value = GroupMetadataValue(
@@ -123,7 +125,8 @@ extension GroupMachine {
                     sessionTimeout: member.classic?.sessionTimeoutMilliseconds ?? 0, subscription: metadata,
                     assignment: assignmentBytes(member.assigned, Self.version(metadata)))
             })
-        return group.tombstones.map { .consumer($0) } + [.classicGroup(group.id, value)]
+        effects.records += group.tombstones.map { .consumer($0) } + [.classicGroup(group.id, value)]
+return chosen
     }
 
     /// The first member's most preferred protocol among those that all members support.
@@ -152,8 +155,11 @@ extension GroupMachine {
         let read = try? ConsumerProtocolSubscription(
             decoding: bytes, version: version, from: MemoryLayout<Int16>.size)
         guard let read else { return nil }
-        let isPlain = read.userData?.isEmpty ?? true
-        return isPlain || builtInProtocols.contains(chosen.name) ? read : nil
+        return mayDrop(read.userData, of: chosen) ? read : nil
+    }
+
+    private static func mayDrop(_ userData: [UInt8]?, of chosen: ClassicProtocol) -> Bool {
+        userData?.isEmpty ?? true || builtInProtocols.contains(chosen.name)
     }
 
     private static func assignment(_ bytes: [UInt8]) -> ConsumerProtocolAssignment? {

@@ -89,13 +89,21 @@ extension GroupMachine {
         if joiner.protocolType.isEmpty || joiner.protocols.isEmpty {
             return joiner.refusal(.inconsistentGroupProtocol)
         }
-        if let group = consumerGroups[joiner.groupID] { return join(joiner, into: group, now, &effects) }
+        if let group = consumerGroups[joiner.groupID] {
+            guard group.members.isEmpty else { return join(joiner, into: group, now, &effects) }
+            guard joiner.memberID.isEmpty else { return joiner.refusal(.unknownMemberID) }
+            // A new classic group takes the ID and the offsets of the empty consumer group.
+            effects.records += group.tombstones.map { .consumer($0) }
+            consumerGroups[group.id] = nil
+        }
         let isUnknown = joiner.memberID.isEmpty
         guard let group = groups[joiner.groupID] ?? (isUnknown ? make(joiner.groupID, now) : nil) else {
             return joiner.refusal(.unknownMemberID)
         }
         guard hasRoom(group, joiner) else {
             group.pendingJoins[joiner.memberID] = nil
+            // After `group.max.size` was lowered, the rebalance must not wait for a surplus member.
+            if group.members.contains(joiner.memberID) { expel(group, joiner.memberID, now, &effects) }
             return joiner.refusal(.groupMaxSizeReached, memberID: "")
         }
         guard group.supports(joiner.protocolType, joiner.protocols) else {

@@ -2,7 +2,7 @@ public import KafkaProtocol
 public import Queues
 
 /// The client that sent a request to the group coordinator, and the request's API version.
-public struct GroupCaller: Hashable, Sendable {
+public struct GroupCaller: Sendable {
     public let clientID: String
     /// The client's address in the format of member descriptions: "/10.0.0.1".
     public let clientHost: String
@@ -10,6 +10,8 @@ public struct GroupCaller: Hashable, Sendable {
     public let version: Int16
     /// Whether a mirror of this cluster asks, and not a client.
     public var isMirror = false
+    /// Decides which topics a regular expression may match for this client; nil for all topics.
+    public var mayDescribeTopic: (@Sendable (String) -> Bool)?
 
     public init(clientID: String, clientHost: String, version: Int16) {
         self.clientID = clientID

@@ -80,6 +80,7 @@ extension GroupMachine {
     func commit(
         _ request: TxnOffsetCommitRequest, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> TxnOffsetCommitResponse {
+        if request.groupID.isEmpty { return request.refused(.invalidGroupID) }
         let count = request.topics.reduce(0) { $0 + $1.partitions.count }
         // Refuse with a retriable error, because pending offsets are freed when transactions end.
         if offsets.pendingCount + count > settings.maximumPendingOffsets {
@@ -207,6 +208,7 @@ extension GroupMachine {
     // MARK: OffsetDelete
 
     func deleteOffsets(_ request: OffsetDeleteRequest, _ effects: inout Effects) -> OffsetDeleteResponse {
+        if request.groupID.isEmpty { return OffsetDeleteResponse(errorCode: .invalidGroupID) }
         let isSubscribed: (String) -> Bool
         if let group = consumerGroups[request.groupID] {
             isSubscribed = group.isSubscribed

@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterMetadata
 internal import Coordinators
 internal import KafkaProtocol
 internal import RecordFormat
@@ -84,8 +85,22 @@ enum GroupHandlers {
         }
     }
 
+    /// The coordinator calls the result on its own lane. It reads that lane's ACLs, because the coordinator
+    /// keeps the answers until those change, and the connection's lane may be behind.
+    private static func topicPermission(in group: String, _ context: RequestContext) -> (@Sendable (String) -> Bool)? {
+        guard let policy = context.broker.accessPolicy,
+            let partition = context.groups.partition(of: group)
+        else { return nil }
+        return { [owner = context.broker.owner(of: partition), caller = context.caller] topic in
+            owner.core.metadata.accessControl.list.allows(
+                .describe, on: .topic, topic, to: caller.principal, former: caller.formerPrincipal, from: caller.host, policy)
+        }
+    }
+
     private static func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ context: RequestContext) {
-        let question = GroupRequest.consumerHeartbeat(request, context.groupCaller)
+        var caller = context.groupCaller
+        caller.mayDescribeTopic = topicPermission(in: request.groupID, context)
+        let question = GroupRequest.consumerHeartbeat(request, caller)
         let topics = NameSet(request.subscribedTopicNames ?? [])
         if context.allows(.read, .group, request.groupID, isNoted: false),
             !topics.allSatisfy({ context.allows(.describe, .topic, $0) })

@@ -141,7 +141,9 @@ enum GroupOffsetHandlers {
         _ group: OffsetFetchResponse.OffsetFetchResponseGroup, _ context: RequestContext
     ) -> OffsetFetchResponse.OffsetFetchResponseGroup {
         var result = group
-        result.topics = group.topics.compactMap { topic in
+        // As in Kafka, topics with errors come last.
+        let topics = group.topics.filter { !$0.name.isEmpty } + group.topics.filter(\.name.isEmpty)
+        result.topics = topics.compactMap { topic in
             var known = topic
             if topic.name.isEmpty {
                 for place in topic.partitions.indices { known.partitions[place].errorCode = .unknownTopicID }

@@ -41,6 +41,7 @@ final class GroupService: LaneService {
     }
 
     func metadataChanged(_ delta: MetadataDelta) {
+        if delta.changesAccessControl { for machine in shards.machines { machine.permissionsChanged() } }
         // New topics may have taken the names of deleted ones.
         let deleted = NameSet(delta.deletedTopics.values.map(\.name))
         // Leaders and replicas, which change far more often, do not affect assignments.
