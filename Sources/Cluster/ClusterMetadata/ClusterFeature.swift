@@ -12,6 +12,8 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
     case eligibleLeaderReplicasVersion = "eligible.leader.replicas.version"
     /// Enables share groups (KIP-932). Kafka needs level 2 for dead letters; dmq has them at level 1 too.
     case shareVersion = "share.version"
+    /// Enables streams groups (KIP-1071).
+    case streamsVersion = "streams.version"
 
     /// The levels of the feature that this release supports. Level 0 means disabled.
     public var levels: ClosedRange<Int16> {
@@ -19,7 +21,7 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
         case .kraftVersion: 0...1
         case .metadataVersion: MetadataVersion.oldest.rawValue...MetadataVersion.newest.rawValue
         case .transactionVersion, .shareVersion: 0...2
-        case .eligibleLeaderReplicasVersion: 0...1
+        case .eligibleLeaderReplicasVersion, .streamsVersion: 0...1
         }
     }
 
@@ -36,7 +38,7 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
 /// The feature levels with which a new cluster is created. The choice determines which Kafka releases can
 /// later take over the cluster's data, because a broker refuses to start with a level that it does not know.
 public enum InitialFeatures: Sendable, CaseIterable {
-    /// The default: the levels of `kafka40`, and share groups.
+    /// The default: the levels of `kafka40`, share groups and streams groups.
     case kafka42
     /// Kafka 4.0's levels, with eligible leader replicas and transaction version 2.
     case kafka40
@@ -47,7 +49,7 @@ public enum InitialFeatures: Sendable, CaseIterable {
     public var levels: [String: Int16] {
         switch self {
         case .kafka39: [MetadataVersion.featureName: MetadataVersion.standard.rawValue]
-        case .kafka42: Self.kafka40.levels.merging([ClusterFeature.shareVersion.rawValue: 1]) { $1 }
+        case .kafka42: Self.kafka40.levels.merging([ClusterFeature.shareVersion.rawValue: 1, ClusterFeature.streamsVersion.rawValue: 1]) { $1 }
         case .kafka40:
             [
                 MetadataVersion.featureName: MetadataVersion.kafka40.rawValue,

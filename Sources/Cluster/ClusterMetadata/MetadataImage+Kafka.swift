@@ -38,7 +38,5 @@ extension ClusterFeature {
 
     /// Features of Kafka whose levels change nothing in dmq. New Kafka clusters have them on, and Kafka's
     /// controller refuses a broker that does not name them.
-    public static let tolerated: [String: ClosedRange<Int16>] = [
-        groupVersionName: 0...1, "streams.version": 0...1,
-    ]
+    public static let tolerated: [String: ClosedRange<Int16>] = [groupVersionName: 0...1]
 }

@@ -48,8 +48,9 @@ extension Controller {
 extension RegisterBroker {
     fileprivate static let ownMark = "dmq.broker"
 
-    /// What dmq adds to its features when it registers with Kafka: those that Kafka demands, and a mark.
-    public static let featuresForKafka = ClusterFeature.tolerated.merging([ownMark: 0...1]) { $1 }
+    /// The features with which dmq registers. They always have the mark, because the controllers of earlier
+    /// releases take a broker that names `streams.version` without it for Kafka.
+    public static let ownFeatures = ClusterFeature.supported.merging([ownMark: 0...1]) { $1 }
 }
 
 extension MetadataImage {

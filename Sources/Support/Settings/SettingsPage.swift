@@ -85,9 +85,6 @@ public enum SettingsPage {
         Difference(
             name: "security.inter.broker.protocol", kafka: "PLAINTEXT",
             reason: "a node with one listener uses it, whatever its protocol"),
-        Difference(
-            name: "group.coordinator.rebalance.protocols", kafka: "classic,consumer,streams",
-            reason: "there is no protocol for streams"),
     ]
 
     /// The names of all tables.

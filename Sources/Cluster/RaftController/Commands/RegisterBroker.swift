@@ -61,7 +61,7 @@ public struct RegisterBroker: ControllerCommand {
 
     public init(
         brokerID: Int32, incarnationID: UniqueID, endpoints: [NodeEndpoint],
-        features: [String: ClosedRange<Int16>] = ClusterFeature.supported, rack: String? = nil,
+        features: [String: ClosedRange<Int16>] = RegisterBroker.ownFeatures, rack: String? = nil,
         directories: [DirectoryID], isAlive: Bool, wasShutDownCleanly: Bool
     ) {
         self.brokerID = brokerID

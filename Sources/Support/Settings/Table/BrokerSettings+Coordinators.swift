@@ -33,11 +33,11 @@ extension BrokerSettings {
         "offsets.retention.check.interval.ms", default: 600_000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between checks for expired committed offsets")
     public static let groupProtocols = BrokerSetting<[GroupProtocolChoice]>(
-        "group.coordinator.rebalance.protocols", default: [.classic, .consumer], .different,
-        meaning: "the rebalance protocols that groups may use; leaving out `consumer` turns off"
-            + " that protocol (KIP-848), while `classic` is always served")
+        "group.coordinator.rebalance.protocols", default: [.classic, .consumer, .streams], .different,
+        meaning: "the rebalance protocols that groups may use; leaving out `consumer` or `streams` turns off"
+            + " that protocol, while `classic` is always served, and `share` has no effect")
     public static let groupMinimumSessionMilliseconds = BrokerSetting<Int>(
-        "group.min.session.timeout.ms", default: 6000, .atLeast(1), .milliseconds,
+        "group.min.session.timeout.ms", default: 6000, .atLeast(0), .milliseconds,
         meaning:
             "the shortest session time-out, in milliseconds, that a member of a classic group may request")
     public static let groupMaximumSessionMilliseconds = BrokerSetting<Int>(

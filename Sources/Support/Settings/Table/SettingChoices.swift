@@ -61,7 +61,7 @@ public enum LogLevelChoice: String, SettingChoice {
 
 /// A rebalance protocol of consumer groups (`group.coordinator.rebalance.protocols`).
 public enum GroupProtocolChoice: String, SettingChoice, SettingListElement {
-    case classic, consumer
+    case classic, consumer, streams, share
 }
 
 /// The allowed changes between the classic and the consumer protocol (`group.consumer.migration.policy`).

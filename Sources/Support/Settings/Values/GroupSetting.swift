@@ -1,10 +1,13 @@
 internal import Base
 
-/// A setting of a consumer group or a share group (resource type "group").
+/// A setting of a consumer, share or streams group (resource type "group").
 public struct GroupSetting: Sendable {
     enum Values: Sendable {
-        /// A number whose default and bounds are settings of the broker.
-        case inherited(BrokerSetting<Int>, least: BrokerSetting<Int>, most: BrokerSetting<Int>)
+        /// A number whose default and bounds are settings of the broker. Without those bounds, it is
+        /// between 0 and `Int32.max`.
+        case inherited(BrokerSetting<Int>, least: BrokerSetting<Int>?, most: BrokerSetting<Int>?)
+        /// A list whose default is a setting of the broker.
+        case list(BrokerSetting<[String]>)
         case number(default: Int64, ClosedRange<Int64>)
         case flag(default: Bool)
         case text(default: String, expected: String, isValid: @Sendable (String, SettingValues) -> Bool)
@@ -21,7 +24,7 @@ public struct GroupSetting: Sendable {
         self.meaning = meaning
     }
 
-    init(_ name: String, common: BrokerSetting<Int>, least: BrokerSetting<Int>, most: BrokerSetting<Int>) {
+    init(_ name: String, common: BrokerSetting<Int>, least: BrokerSetting<Int>?, most: BrokerSetting<Int>?) {
         self.init(name, .inherited(common, least: least, most: most), meaning: common.descriptor.meaning)
     }
 
@@ -34,12 +37,13 @@ public struct GroupSetting: Sendable {
         least: BrokerSettings.consumerGroupMinimumHeartbeatMilliseconds,
         most: BrokerSettings.consumerGroupMaximumHeartbeatMilliseconds)
 
-    public static let all: [GroupSetting] = [session, heartbeat] + ofShareGroups
+    public static let all: [GroupSetting] = [session, heartbeat] + ofShareGroups + ofStreamsGroups
 
     /// The type that DescribeConfigs reports.
     public var type: SettingType {
         switch values {
         case .inherited: .int
+        case .list: .list
         case .number: .long
         case .flag: .boolean
         case .text: .string
@@ -50,6 +54,7 @@ public struct GroupSetting: Sendable {
     public func standard(_ broker: SettingValues) -> String {
         switch values {
         case .inherited(let common, _, _): String(broker[common])
+        case .list(let common): broker[common].joined(separator: ",")
         case .number(let value, _): String(value)
         case .flag(let value): String(value)
         case .text(let value, _, _): value
@@ -61,7 +66,12 @@ public struct GroupSetting: Sendable {
     public func value(in own: [String: String], _ broker: SettingValues) -> Int64? {
         guard let number = own[name].flatMap({ Int64(trimmed($0)) }) else { return nil }
         guard case .inherited(_, let least, let most) = values else { return number }
-        return max(Int64(broker[least]), min(number, Int64(broker[most])))
+        let (low, high) = Self.bounds(least, most, broker)
+        return max(Int64(low), min(number, Int64(high)))
+    }
+
+    private static func bounds(_ least: BrokerSetting<Int>?, _ most: BrokerSetting<Int>?, _ broker: SettingValues) -> (Int, Int) {
+        (least.map { broker[$0] } ?? 0, most.map { broker[$0] } ?? Int(Int32.max))
     }
 
     /// The number that applies to a group with the settings `own`.
@@ -72,6 +82,11 @@ public struct GroupSetting: Sendable {
     /// The text that applies to a group with the settings `own`.
     public func text(in own: [String: String], _ broker: SettingValues) -> String {
         own[name].map { String(trimmed($0)) } ?? standard(broker)
+    }
+
+    /// The list that applies to a group with the settings `own`.
+    public func list(in own: [String: String], _ broker: SettingValues) -> [String] {
+        text(in: own, broker).split(separator: ",").map { String(trimmed(String($0))) }
     }
 
     /// Whether a flag is on for a group with the settings `own`.
@@ -91,11 +106,14 @@ public struct GroupSetting: Sendable {
     private func expectation(_ text: String, _ broker: SettingValues) -> String? {
         switch values {
         case .inherited(_, let least, let most):
-            let (low, high) = (broker[least], broker[most])
+            let (low, high) = Self.bounds(least, most, broker)
             if let number = Int(text), number >= low, number <= high { return nil }
             let unit = name.hasSuffix(".ms") ? " of milliseconds" : ""
-            return "a whole number\(unit) from \(low) to \(high), as the broker's "
-                + "\(least.name) and \(most.name) have it"
+            let expected = "a whole number\(unit) from \(low) to \(high)"
+            guard let most else { return expected }
+            guard let least else { return "\(expected), as the broker's \(most.name) has it" }
+            return "\(expected), as the broker's \(least.name) and \(most.name) have it"
+        case .list: return nil
         case .number(_, let range):
             if let number = Int64(text), range.contains(number) { return nil }
             return "a whole number from \(range.lowerBound) to \(range.upperBound)"
@@ -117,7 +135,7 @@ public struct GroupSetting: Sendable {
                 throw .invalid(name: name, value: value, expected: expected)
             }
         }
-        for (short, long) in [(heartbeat, session), (shareHeartbeat, shareSession)] {
+        for (short, long) in [(heartbeat, session), (shareHeartbeat, shareSession), (streamsHeartbeat, streamsSession)] {
             let (interval, silence) = (short.number(in: entries, broker), long.number(in: entries, broker))
             if interval < silence { continue }
             throw .conflict("\(short.name) (\(interval)) is not below \(long.name) (\(silence)); lower it")
