@@ -24,6 +24,7 @@ extension APITable {
         .syncGroup: .group(.read), .describeGroups: .group(.describe),
         .listGroups: .cluster(.describe).or(.group(.describe)), .deleteGroups: .group(.delete),
         .consumerGroupHeartbeat: .group(.read), .consumerGroupDescribe: .group(.describe),
+        .streamsGroupHeartbeat: .group(.read), .streamsGroupDescribe: .group(.describe),
         .shareGroupHeartbeat: .group(.read), .shareGroupDescribe: .group(.describe),
         .shareFetch: .group(.read), .shareAcknowledge: .group(.read),
         .describeShareGroupOffsets: .group(.describe), .alterShareGroupOffsets: .group(.read),

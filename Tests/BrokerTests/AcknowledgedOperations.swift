@@ -48,7 +48,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .describeClientQuotas, .describeQuorum, .describeCluster, .describeProducers, .describeTransactions,
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
-        .envelope, .reportLoad, .readReplica, .replicaStream, .readSchemas,
+        .envelope, .reportLoad, .readReplica, .replicaStream, .readSchemas, .streamsGroupDescribe,
         // Without damage. SystemTests/test_damage.py kills a node that has given records up.
         .scrub,
         // Without set-aside records. SetAsideTests cuts the power after a discard.
@@ -228,6 +228,21 @@ extension AcknowledgedOperation {
             return { context in
                 let group = try context.described()
                 #expect(group.groupState == "Stable" && group.members.map(\.memberAssignment) == [[7]])
+            }
+        },
+        AcknowledgedOperation(.streamsGroupHeartbeat) { context in
+            _ = try context.client.ask(FindCoordinatorRequest(coordinatorKeys: ["app"]), version: 4)
+            try context.commitOffset(0)
+        } perform: { context in
+            let request = StreamsGroupHeartbeatRequest.joining("app")
+            let answer = try context.settled({ $0.errorCode }) { try context.client.ask(request, version: 0) }
+            try acknowledged(answer.errorCode)
+            return { context in
+                _ = try context.client.ask(FindCoordinatorRequest(coordinatorKeys: ["app"]), version: 4)
+                let group = try context.settled({ $0.errorCode }) {
+                    try context.client.ask(StreamsGroupDescribeRequest(groupIDs: ["app"]), version: 0).groups[0]
+                }
+                #expect(group.members.map(\.memberID) == ["member"])
             }
         },
         AcknowledgedOperation(.consumerGroupHeartbeat) { context in

@@ -21,6 +21,8 @@ import Testing
         .produce, .joinGroup, .heartbeat, .syncGroup, .consumerGroupHeartbeat, .initProducerID,
         .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .txnOffsetCommit, .saslHandshake, .saslAuthenticate,
         .getTelemetrySubscriptions, .pushTelemetry,
+        // Streams groups. The creation of their internal topics is audited, but the sample has none.
+        .streamsGroupHeartbeat, .streamsGroupDescribe,
         // Share groups.
         .shareGroupHeartbeat, .shareGroupDescribe, .shareFetch, .shareAcknowledge, .describeShareGroupOffsets,
         .initializeShareGroupState, .readShareGroupState, .writeShareGroupState, .deleteShareGroupState,

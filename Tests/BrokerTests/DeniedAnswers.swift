@@ -38,6 +38,7 @@ let deniedAnswers: [APIKey: String?] = [
     .deleteGroups: "results[groupID=none errorCode=30, groupID=s errorCode=30]",
     .offsetCommit: "topics[topicID=ID partitions[errorCode=30]]",
     .offsetFetch: "groups[groupID=s errorCode=30, groupID=t errorCode=30]",
+    .streamsGroupHeartbeat: "errorCode=30", .streamsGroupDescribe: "groups[errorCode=30 groupID=app]",
     .shareGroupHeartbeat: "errorCode=30", .shareFetch: "errorCode=30", .shareAcknowledge: "errorCode=30",
     .alterShareGroupOffsets: "errorCode=30", .deleteShareGroupOffsets: "errorCode=30",
     .shareGroupDescribe: "groups[errorCode=30 groupID=q]",

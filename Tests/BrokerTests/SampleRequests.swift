@@ -247,6 +247,8 @@ struct SampleRequests {
                 subscribedTopicRegex: version == 0 ? nil : "ev.*", topicPartitions: [])
         }
         try visitAll(visitor) { _ in ConsumerGroupDescribeRequest(groupIDs: ["k", "g", "none"]) }
+        try visitAll(visitor) { _ in StreamsGroupHeartbeatRequest.joining("app") }
+        try visitAll(visitor) { _ in StreamsGroupDescribeRequest(groupIDs: ["app"]) }
         try visitAll(visitor) { _ in DescribeGroupsRequest(groups: ["g", "s", "none"]) }
         try visitAll(visitor) { _ in ListGroupsRequest() }
         try visitAll(visitor) { _ in DeleteGroupsRequest(groupsNames: ["none", "s"]) }

@@ -133,6 +133,7 @@ import Testing
                 case .pendingOffset, .endOfTransaction: kinds.append("transaction")
                 case .consumer(let record): kinds.append("consumer \(record.group)")
                 case .share(let group, _): kinds.append("share \(group)")
+                case .streams(let group, _): kinds.append("streams \(group)")
                 }
             }
             position += header.byteCount

@@ -9,6 +9,7 @@ final class TableOfTopics: GroupEnvironment {
     private(set) var version: Int64 = 0
     private var topics: [String: GroupTopic] = [:]
     private var nextID: UInt64 = 1
+    var streams = StreamsGroupSettings()
     var own: [String: OwnGroupSettings] = [:]
 
     init(_ topics: [String: Int32]) {
@@ -29,6 +30,7 @@ final class TableOfTopics: GroupEnvironment {
     func topic(named name: String) -> GroupTopic? { topics[name] }
     func topic(id: TopicID) -> GroupTopic? { topics.values.first { $0.id == id } }
     var topicNames: [String] { topics.keys.sorted() }
+    func streamsSettings(of group: String) -> StreamsGroupSettings { streams }
     func ownSettings(of group: String) -> OwnGroupSettings { own[group] ?? OwnGroupSettings() }
 
     func id(_ name: String) -> TopicID { topics[name]?.id ?? .none }

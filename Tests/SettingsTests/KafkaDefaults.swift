@@ -107,6 +107,7 @@ let kafkaBrokerDefaults = kafkaDefaults(
     group.streams.min.heartbeat.interval.ms 5000
     group.streams.min.session.timeout.ms 45000
     group.streams.num.standby.replicas 0
+    group.streams.rack.aware.assignment.tags
     group.streams.session.timeout.ms 45000
     group.share.delivery.count.limit 5
     group.share.heartbeat.interval.ms 5000

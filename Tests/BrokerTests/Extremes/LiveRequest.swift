@@ -132,6 +132,7 @@ struct LiveRequest {
                 return request
             },
             LiveRequest("that joins") { node, _ in consumer(node, in: "consumers") },
+            LiveRequest { node, _ in StreamsGroupHeartbeatRequest.joining(node.newName()) },
             LiveRequest("of a member") { node, _ in
                 var request = consumer(node, in: node.newName())
                 request.memberEpoch = try node.succeed(request).memberEpoch

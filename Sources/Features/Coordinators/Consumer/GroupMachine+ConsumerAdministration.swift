@@ -1,7 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 
-/// Describing, listing and deleting consumer groups (KIP-848), and the checks and expiry of their offsets.
+/// Describing and listing consumer groups (KIP-848).
 extension GroupMachine {
     /// The group type and protocol type of consumer groups (KIP-848), as in ListGroups.
     static let consumerType = "consumer"
@@ -14,7 +14,7 @@ extension GroupMachine {
         guard let group = consumerGroups[id] else {
             return Described(
                 errorCode: .groupIDNotFound,
-                errorMessage: groups[id] == nil
+                errorMessage: groups[id] == nil && streamsGroups[id] == nil
                     ? "Group \(id) not found." : "Group \(id) is not a consumer group.", groupID: id)
         }
         let assignor = group.preferredAssignor ?? settings.consumerAssignors.first?.rawValue
@@ -54,74 +54,5 @@ extension GroupMachine {
                 groupID: group.id, protocolType: Self.consumerType, groupState: state,
                 groupType: Self.consumerType)
         }
-    }
-
-    func delete(
-        _ group: ConsumerGroup, _ effects: inout Effects
-    ) -> DeleteGroupsResponse.DeletableGroupResult {
-        guard group.members.isEmpty else {
-            return DeleteGroupsResponse.DeletableGroupResult(groupID: group.id, errorCode: .nonEmptyGroup)
-        }
-        effects.isAtomic = false
-        effects.records += offsets.allKeys(of: group.id).map { .offset($0, nil) }
-        effects.records += group.tombstones.map { .consumer($0) }
-        return DeleteGroupsResponse.DeletableGroupResult(groupID: group.id)
-    }
-
-    // MARK: Offsets
-
-    /// Validates the member and epoch of an offset commit, transactional or not. Returns nil if it is
-    /// allowed.
-    func commitProblem(_ group: ConsumerGroup, _ one: Committer) -> ErrorCode? {
-        // Two kinds of commit need no member: an administrator's commit to an empty group, and a
-        // transactional commit that names no member.
-        if one.epoch < 0 && group.members.isEmpty || one.isInTransaction && !one.isNamed { return nil }
-        guard let member = group.members[one.member] else { return .unknownMemberID }
-        if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
-        if one.epoch < member.epoch, !member.isClassic, hasHeldAll(member, of: one) { return nil }
-        return epochProblem(member, one.epoch)
-    }
-
-    /// A commit may cross the heartbeat that raises the member's epoch, as after each change of the group. It
-    /// counts if the member has held its partitions ever since (KIP-1251).
-    private func hasHeldAll(_ member: ConsumerMember, of one: Committer) -> Bool {
-        one.topics().allSatisfy { name, partitions in
-            let since = environment.topic(named: name).flatMap { member.heldSince[$0.id] } ?? [:]
-            return partitions.allSatisfy { since[$0] ?? .max <= one.epoch }
-        }
-    }
-
-    private func epochProblem(_ member: ConsumerMember, _ epoch: Int32) -> ErrorCode? {
-        if epoch == member.epoch { return nil }
-        return member.isClassic ? .illegalGeneration : .staleMemberEpoch
-    }
-
-    /// Validates the member and epoch of an OffsetFetch request. A request without a member is always
-    /// allowed.
-    func fetchProblem(_ request: OffsetFetchRequest.OffsetFetchRequestGroup) -> ErrorCode? {
-        guard let group = consumerGroups[request.groupID] else { return nil }
-        if request.memberID == nil && request.memberEpoch < 0 { return nil }
-        guard let member = group.members[request.memberID ?? ""] else { return .unknownMemberID }
-        return epochProblem(member, request.memberEpoch)
-    }
-
-    /// Deletes a consumer group's expired offsets and its offsets of deleted topics. An offset does not
-    /// expire while a member subscribes to its topic. Also deletes the group if it has no members and no
-    /// offsets left.
-    func sweep(_ group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
-        effects.isAtomic = false
-        let all = offsets.sorted(of: group.id)
-        let expired = all.filter { key, committed in
-            if offsets.hasPending(key) { return false }
-            if isLeftOver(key, committed) { return true }
-            if group.isSubscribed(to: key.topic) || isMirrored(key) { return false }
-            if let own = committed.expireTimestamp { return now.wallClockMilliseconds >= own }
-            return now.age(of: committed.commitTimestamp) >= settings.offsetsRetention
-        }
-        for (key, _) in expired { effects.records.append(.offset(key, nil)) }
-        guard expired.count == all.count, group.members.isEmpty, !offsets.hasPending(of: group.id) else {
-            return
-        }
-        effects.records += group.tombstones.map { .consumer($0) }
     }
 }

@@ -20,6 +20,7 @@ extension GroupMachine {
         group.apply(record)
         consumerGroups[id] = group
         groups[id] = nil
+        streamsGroups.forget(id)
     }
 
     /// Installs a classic group that was converted from a consumer group: starts its members' sessions and

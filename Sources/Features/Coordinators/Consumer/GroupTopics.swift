@@ -41,6 +41,7 @@ public protocol GroupEnvironment: AnyObject {
     /// The names of all topics, in no particular order.
     var topicNames: [String] { get }
     func ownSettings(of group: String) -> OwnGroupSettings
+    func streamsSettings(of group: String) -> StreamsGroupSettings
     /// Called each time a group rebalances, for metrics.
     func noteRebalance()
     /// Whether the topic is a read-only copy of one in another cluster.
@@ -48,6 +49,7 @@ public protocol GroupEnvironment: AnyObject {
 }
 
 extension GroupEnvironment {
+    public func streamsSettings(of group: String) -> StreamsGroupSettings { StreamsGroupSettings() }
     public func noteRebalance() {}
     public func isMirrored(topic: String) -> Bool { false }
 }

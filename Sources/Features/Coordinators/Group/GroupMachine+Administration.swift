@@ -10,7 +10,7 @@ extension GroupMachine {
             if caller.version >= 6 {
                 answer.errorCode = .groupIDNotFound
                 answer.errorMessage =
-                    consumerGroups[id] == nil && shareGroups[id] == nil
+                    heartbeatGroup(id) == nil && shareGroups[id] == nil
                     ? "Group \(id) not found." : "Group \(id) is not a classic group."
             }
             return answer
@@ -38,6 +38,7 @@ extension GroupMachine {
         let wantedTypes = NameSet(types.map { $0.lowercased() })
         var listed = listConsumerGroups(states: wantedStates, types: wantedTypes)
         listed += listShareGroups(states: wantedStates, types: wantedTypes)
+        listed += streamsGroups.list(states: wantedStates, types: wantedTypes)
         if wantedTypes.isEmpty || wantedTypes.contains(Self.classicType) {
             let wanted = groups.values.filter {
                 wantedStates.isEmpty || wantedStates.contains($0.state.rawValue.lowercased())
@@ -52,7 +53,7 @@ extension GroupMachine {
     }
 
     func delete(_ id: String, _ effects: inout Effects) -> DeleteGroupsResponse.DeletableGroupResult {
-        if let group = consumerGroups[id] { return delete(group, &effects) }
+        if let group = heartbeatGroup(id) { return delete(group, &effects) }
         if let group = shareGroups[id] { return delete(group, id: id, &effects) }
         guard let group = groups[id] else {
             return DeleteGroupsResponse.DeletableGroupResult(groupID: id, errorCode: .groupIDNotFound)
@@ -64,5 +65,17 @@ extension GroupMachine {
         effects.records += offsets.allKeys(of: id).map { .offset($0, nil) }
         effects.records.append(.classicGroup(id, nil))
         return DeleteGroupsResponse.DeletableGroupResult(groupID: id)
+    }
+
+    private func delete(
+        _ group: any HeartbeatGroup, _ effects: inout Effects
+    ) -> DeleteGroupsResponse.DeletableGroupResult {
+        guard group.isEmpty else {
+            return DeleteGroupsResponse.DeletableGroupResult(groupID: group.id, errorCode: .nonEmptyGroup)
+        }
+        effects.isAtomic = false
+        effects.records += offsets.allKeys(of: group.id).map { .offset($0, nil) }
+        effects.records += group.deletion
+        return DeleteGroupsResponse.DeletableGroupResult(groupID: group.id)
     }
 }

@@ -3,7 +3,7 @@ internal import KafkaProtocol
 /// Limits on the groups that clients can create, which bound the coordinator's memory.
 extension GroupMachine {
     /// The error for a request that would create a group with too long an ID, or exceed the maximum number of
-    /// groups, or use the ID of a share group for another type of group; otherwise nil.
+    /// groups, or use the ID of a share or streams group for another type of group; otherwise nil.
     func problem(of request: GroupRequest) -> ErrorCode? {
         let id: String
         switch request {
@@ -12,6 +12,7 @@ extension GroupMachine {
         case .transactionalCommit(let request): id = request.groupID
         case .consumerHeartbeat(let request, _): id = request.groupID
         case .shareHeartbeat(let request, _): id = request.groupID
+        case .streamsHeartbeat(let request, _): id = request.groupID
         case .shareTopics(let group, .add): id = group
         default: return nil
         }
@@ -19,6 +20,13 @@ extension GroupMachine {
             switch request {
             case .shareHeartbeat, .shareTopics: return nil
             case .join: return .inconsistentGroupProtocol
+            default: return .groupIDNotFound
+            }
+        }
+        if let group = streamsGroups[id] {
+            switch request {
+            case .streamsHeartbeat, .commit, .transactionalCommit: return nil
+            case .join: return group.isEmpty ? nil : .inconsistentGroupProtocol
             default: return .groupIDNotFound
             }
         }

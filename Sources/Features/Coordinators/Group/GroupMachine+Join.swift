@@ -91,6 +91,11 @@ extension GroupMachine {
         }
         if let group = consumerGroups[joiner.groupID] { return join(joiner, into: group, now, &effects) }
         let isUnknown = joiner.memberID.isEmpty
+        if isUnknown, let empty = streamsGroups[joiner.groupID] {
+            // The classic group takes over the offsets.
+            effects.records += empty.deletion
+            streamsGroups.forget(empty.id)
+        }
         guard let group = groups[joiner.groupID] ?? (isUnknown ? make(joiner.groupID, now) : nil) else {
             return joiner.refusal(.unknownMemberID)
         }

@@ -14,11 +14,12 @@ public final class GroupMachine: CoordinatorMachine {
 
     /// The coordinator's settings. They may change at any time; running timers keep their deadlines.
     public var settings: GroupSettings
-    /// The classic groups by group ID, including groups that only store offsets. A group ID is either here or
-    /// in `consumerGroups`, never in both.
+    /// The classic groups by group ID, including groups that only store offsets. A group ID belongs to
+    /// one type of group only.
     var groups: NameDictionary<ClassicGroup> = [:]
     var consumerGroups: NameDictionary<ConsumerGroup> = [:]
     var shareGroups: NameDictionary<ShareGroup> = [:]
+    let streamsGroups: StreamsGroups
     /// The running time-outs of consumer group members. `deadline` is when the time-out expires. `timer` is
     /// when its scheduled timer fires, which is earlier if the deadline has since been extended.
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
@@ -38,15 +39,29 @@ public final class GroupMachine: CoordinatorMachine {
     public init(_ settings: GroupSettings, environment: (any GroupEnvironment)? = nil) {
         self.settings = settings
         self.environment = environment ?? EmptyGroupEnvironment()
+        streamsGroups = StreamsGroups(self.environment)
     }
 
     /// How many groups there are.
-    public var groupCount: Int { groups.count + consumerGroups.count + shareGroups.count }
+    public var groupCount: Int { groups.count + consumerGroups.count + shareGroups.count + streamsGroups.all.count }
+
+    /// The IDs of the groups that can have committed offsets, in no order.
+    var committingGroupIDs: [String] { groups.keys + consumerGroups.keys + streamsGroups.all.keys }
+
+    func heartbeatGroup(_ id: String) -> (any HeartbeatGroup)? {
+        if let group = consumerGroups[id] { return group }
+        return streamsGroups[id]
+    }
+
+    private func rival(ofStreamsGroup id: String) -> StreamsGroups.Rival? {
+        if let group = groups[id] { return group.state == .empty ? .emptyClassic : .lasting }
+        return consumerGroups[id] == nil && shareGroups[id] == nil ? nil : .lasting
+    }
 
     /// The total number of members in all groups.
     public var memberCount: Int {
         let sharing: Int = shareGroups.values.reduce(0) { $0 + $1.members.count }
-        return groups.values.reduce(sharing) { $0 + $1.members.count }
+        return groups.values.reduce(sharing + streamsGroups.memberCount) { $0 + $1.members.count }
             + consumerGroups.values.reduce(0) { $0 + $1.members.count }
     }
 
@@ -66,9 +81,13 @@ public final class GroupMachine: CoordinatorMachine {
         case .classicGroup(let id, let value?):
             groups[id] = ClassicGroup(id, value)
             consumerGroups[id] = nil
+            streamsGroups.forget(id)
         case .classicGroup(let id, nil): forget(id, Self.loading)
         case .consumer(let record): apply(record, Self.loading)
         case .share(let id, let record): apply(record, toShareGroup: id)
+        case .streams(let id, let record):
+            streamsGroups.replay(record, of: id)
+            handOverOffsets(of: id, Self.loading)
         case nil: break
         }
     }
@@ -91,7 +110,21 @@ public final class GroupMachine: CoordinatorMachine {
             case .share(let id, let record):
                 apply(record, toShareGroup: id)
                 if case .member(let member, .some) = record { extendShareSession(of: member, in: id, now) }
+            case .streams(let id, let record):
+                streamsGroups.appended(record, of: id, now)
+                handOverOffsets(of: id, now)
             }
+        }
+    }
+
+    /// A streams group replaces the group that has held its offsets, also if compaction has removed that
+    /// group's tombstone (KAFKA-20254). Offsets that outlast a streams group need a simple group again.
+    private func handOverOffsets(of id: String, _ now: CoordinatorMoment) {
+        if streamsGroups[id] != nil {
+            groups[id] = nil
+            consumerGroups[id] = nil
+        } else if offsets.hasAny(of: id) {
+            makeSimple(id, now)
         }
     }
 
@@ -112,7 +145,7 @@ public final class GroupMachine: CoordinatorMachine {
 
     /// Creates a group that only stores offsets (a "simple" group), unless a group with this ID exists.
     private func makeSimple(_ id: String, _ now: CoordinatorMoment) {
-        if groups[id] == nil && consumerGroups[id] == nil { groups[id] = ClassicGroup(id, now) }
+        if groups[id] == nil && heartbeatGroup(id) == nil { groups[id] = ClassicGroup(id, now) }
     }
 
     /// Stores an offset as pending until the producer's transaction ends.
@@ -164,6 +197,7 @@ public final class GroupMachine: CoordinatorMachine {
             case .sync(let body): body.errorCode
             case .heartbeat(let body): body.errorCode
             case .consumerHeartbeat(let body): body.errorCode
+            case .streamsHeartbeat(let body, _): body.errorCode
             case .commit(let body): body.topics.first?.partitions.first?.errorCode
             case .transactionalCommit(let body): body.topics.first?.partitions.first?.errorCode
             default: nil
@@ -191,7 +225,7 @@ public final class GroupMachine: CoordinatorMachine {
 
     public func isCostly(_ request: GroupRequest) -> Bool {
         switch request {
-        case .join, .leave, .consumerHeartbeat, .shareHeartbeat, .list, .delete, .forgetTopics: true
+        case .join, .leave, .consumerHeartbeat, .shareHeartbeat, .streamsHeartbeat, .list, .delete, .forgetTopics: true
         default: false
         }
     }
@@ -242,6 +276,14 @@ public final class GroupMachine: CoordinatorMachine {
         case .describeShare(let group): effects.answer(token, .describeShare(describeShareGroup(group)))
         case .shareTopics(let group, let action):
             effects.answer(token, .shareTopics(perform(action, onShareGroup: group, &effects)))
+        case .streamsHeartbeat(let request, let caller):
+            let answer = streamsGroups.heartbeat(request, caller, rival: rival(ofStreamsGroup: request.groupID), now, &effects, workCount: &workCount)
+            effects.answer(token, answer)
+        case .describeStreams(let id):
+            effects.answer(token, .describeStreams(streamsGroups.describe(id, rival: rival(ofStreamsGroup: id))))
+        case .streamsTopicFailure(let id, let reason):
+            streamsGroups[id]?.creationFailure = reason
+            effects.answer(token, .streamsTopicFailureNoted)
         }
     }
 
@@ -286,13 +328,19 @@ public final class GroupMachine: CoordinatorMachine {
         for (id, group) in shareGroups {
             for member in group.members.keys { extendShareSession(of: member, in: id, now) }
         }
+        streamsGroups.loaded(now)
         schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))
     }
 
-    public var nextDeadline: Int64? { unswept.isEmpty ? deadlines.first : .min }
+    public var nextDeadline: Int64? {
+        guard unswept.isEmpty else { return .min }
+        guard let streams = streamsGroups.nextDeadline else { return deadlines.first }
+        return min(streams, deadlines.first ?? .max)
+    }
 
     public func expire(_ now: CoordinatorMoment, _ effects: inout Effects) -> Bool {
         // Timers come first, because the check for expired offsets can take many turns.
+        if streamsGroups.expire(now, &effects, workCount: &workCount) { return true }
         guard let due = deadlines.takeDue(now.monotonicMilliseconds) else {
             guard let id = unswept.popLast() else { return false }
             workCount += offsets.topics(of: id).values.reduce(0) { $0 + $1.count }
@@ -310,7 +358,7 @@ public final class GroupMachine: CoordinatorMachine {
         case .shareSessions(let id): shareTimer(id, due.deadline, now, &effects)
         case .sweep:
             if unswept.isEmpty {
-                unswept = (Array(groups.keys) + consumerGroups.keys).sorted(by: >)
+                unswept = committingGroupIDs.sorted(by: >)
                 workCount += unswept.count
             }
             schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))

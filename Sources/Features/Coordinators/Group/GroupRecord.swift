@@ -5,6 +5,7 @@
 //   2             0 ... 4          a classic group with its members
 //   3 ... 8, 16   0                a consumer group: see ConsumerGroupRecord
 //   10 ... 15     0                a share group: see ShareGroupRecord
+//   17 ... 23     0                a streams group: see StreamsGroupRecord
 //   others                         groups of other protocols
 //
 // A key without a value is a tombstone. dmq writes key versions 1 and 2 with value version 3, with two
@@ -103,6 +104,7 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
     case classicGroup(String, GroupMetadataValue?)
     case consumer(ConsumerGroupRecord)
     case share(String, ShareGroupRecord)
+    case streams(String, StreamsGroupRecord)
 
     private static let offsetKeyVersion: Int16 = 1
     private static let groupKeyVersion: Int16 = 2
@@ -145,6 +147,7 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
                 value: try value?.encodedVersioned(Self.valueVersion))
         case .consumer(let record): return try record.encoded()
         case .share(let group, let record): return try record.encoded(group: group)
+        case .streams(let group, let record): return try record.encoded(group: group)
         }
     }
 
@@ -175,6 +178,12 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
             // The previews in Kafka 3.9 and 4.0 wrote other layouts, which must not keep offsets from
             // loading.
             guard let record = try? ShareGroupRecord.decode(version: version, key: key, value: value) else {
+                return nil
+            }
+            self = record
+        case 17...23:
+            // Earlier releases have skipped these, so a layout of Kafka's previews must not stop loading now.
+            guard let record = try? StreamsGroupRecord.decode(version: version, key: key, value: value) else {
                 return nil
             }
             self = record

@@ -42,6 +42,10 @@ public enum GroupRequest: CoordinatorRequest {
     case shareHeartbeat(ShareGroupHeartbeatRequest, GroupCaller)
     case describeShare(group: String)
     case shareTopics(group: String, ShareTopicsAction)
+    case streamsHeartbeat(StreamsGroupHeartbeatRequest, GroupCaller)
+    case describeStreams(group: String)
+    /// Reports why the broker could not create the internal topics of a streams group.
+    case streamsTopicFailure(group: String, reason: String)
 
     public func refusal(_ code: ErrorCode) -> GroupResponse {
         switch self {
@@ -72,6 +76,10 @@ public enum GroupRequest: CoordinatorRequest {
             .shareHeartbeat(ShareGroupHeartbeatResponse(errorCode: Self.membershipCode(code)))
         case .describeShare(let group): .describeShare(.init(errorCode: code, groupID: group))
         case .shareTopics: .shareTopics(ShareTopics(code: code))
+        case .streamsHeartbeat:
+            .streamsHeartbeat(.bare(Self.membershipCode(code)))
+        case .describeStreams(let group): .describeStreams(.init(errorCode: code, groupID: group))
+        case .streamsTopicFailure: .streamsTopicFailureNoted
         }
     }
 
@@ -114,6 +122,10 @@ public enum GroupResponse: Sendable {
     case shareHeartbeat(ShareGroupHeartbeatResponse, added: [PartitionID] = [])
     case describeShare(ShareGroupDescribeResponse.DescribedGroup)
     case shareTopics(ShareTopics)
+    /// The broker creates the `missingTopics`, if the member has the permission.
+    case streamsHeartbeat(StreamsGroupHeartbeatResponse, missingTopics: [StreamsGroupTopologyValue.TopicDescription] = [])
+    case describeStreams(StreamsGroupDescribeResponse.DescribedGroup)
+    case streamsTopicFailureNoted
 }
 
 extension OffsetCommitRequest {

@@ -14,7 +14,7 @@ extension GroupMachine {
     ///
     /// If the client set an expiry time, that replaces the retention time for an offset that can expire.
     func sweep(_ id: String, _ now: CoordinatorMoment, _ effects: inout Effects) {
-        if let group = consumerGroups[id] { return sweep(group, now, &effects) }
+        if let group = heartbeatGroup(id) { return sweep(group, now, &effects) }
         guard let group = groups[id] else { return }
         effects.isAtomic = false
         let all = offsets.sorted(of: id)
@@ -35,6 +35,25 @@ extension GroupMachine {
         }
     }
 
+    /// In a consumer or streams group, the retention time starts at the commit, and an offset does not expire
+    /// while a member reads its topic.
+    private func sweep(_ group: any HeartbeatGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
+        effects.isAtomic = false
+        let all = offsets.sorted(of: group.id)
+        let expired = all.filter { key, committed in
+            if offsets.hasPending(key) { return false }
+            if isLeftOver(key, committed) { return true }
+            if group.isSubscribed(to: key.topic) || isMirrored(key) { return false }
+            if let own = committed.expireTimestamp { return now.wallClockMilliseconds >= own }
+            return now.age(of: committed.commitTimestamp) >= settings.offsetsRetention
+        }
+        for (key, _) in expired { effects.records.append(.offset(key, nil)) }
+        guard expired.count == all.count, group.isEmpty, !offsets.hasPending(of: group.id) else {
+            return
+        }
+        effects.records += group.deletion
+    }
+
     // MARK: Deleted topics
 
     /// Whether an offset's topic no longer exists, or has been recreated with the same name.
@@ -53,7 +72,7 @@ extension GroupMachine {
     func forgetTopics(_ names: NameSet, _ effects: inout Effects) {
         effects.isAtomic = false
         workCount += groupCount
-        for id in (Array(groups.keys) + consumerGroups.keys).sorted() {
+        for id in committingGroupIDs.sorted() {
             let topics = offsets.topics(of: id)
             let deleted = topics.keys(among: names).sorted()
             // `sweep` recognizes the others by their topic IDs, a group at a time.

@@ -126,7 +126,7 @@ extension GroupMachine {
 
     /// Validates the member and generation of an offset commit. Returns nil if the commit is allowed.
     private func commitProblem(_ one: Committer, _ now: CoordinatorMoment) -> ErrorCode? {
-        if let group = consumerGroups[one.group] { return commitProblem(group, one) }
+        if let group = heartbeatGroup(one.group) { return group.commitProblem(one, in: environment) }
         guard let group = groups[one.group] else {
             if one.epoch < 0 { return nil }
             return one.isInTransaction || one.version ?? 0 >= 9 ? .groupIDNotFound : .illegalGeneration
@@ -180,7 +180,7 @@ extension GroupMachine {
             if tellsTime, committed.isMirrored { told.unknownTaggedFields.append(MirroredCommitField.make()) }
             return told
         }
-        if let problem = fetchProblem(request) {
+        if let problem = heartbeatGroup(id)?.fetchProblem(request) {
             return OffsetFetchResponse.OffsetFetchResponseGroup(groupID: id, errorCode: problem)
         }
         guard let asked = request.topics else {
@@ -208,7 +208,7 @@ extension GroupMachine {
 
     func deleteOffsets(_ request: OffsetDeleteRequest, _ effects: inout Effects) -> OffsetDeleteResponse {
         let isSubscribed: (String) -> Bool
-        if let group = consumerGroups[request.groupID] {
+        if let group = heartbeatGroup(request.groupID) {
             isSubscribed = group.isSubscribed
         } else if let group = groups[request.groupID] {
             if group.state != .empty && !group.usesConsumerProtocol {

@@ -57,6 +57,14 @@ enum GroupHandlers {
         }
     }
 
+    /// Logs the refusal of a heartbeat, unless it is a usual one.
+    static func noteHeartbeat(of group: String, _ code: ErrorCode, _ reason: String?, _ context: RequestContext) {
+        guard isWorthALine(code) else { return }
+        context.logRefusal("heartbeat refused") {
+            [LogField("group", group), LogField("error", code), LogField("reason", reason ?? "")]
+        }
+    }
+
     /// Errors that do not occur in every rebalance.
     private static func isWorthALine(_ code: ErrorCode) -> Bool {
         switch code {
@@ -96,14 +104,7 @@ enum GroupHandlers {
         }
         context.askGroup(request.groupID, .read, question) { answer in
             guard case .consumerHeartbeat(let response) = answer else { return }
-            if isWorthALine(response.errorCode) {
-                context.logRefusal("heartbeat refused") {
-                    [
-                        LogField("group", request.groupID), LogField("error", response.errorCode),
-                        LogField("reason", response.errorMessage ?? ""),
-                    ]
-                }
-            }
+            noteHeartbeat(of: request.groupID, response.errorCode, response.errorMessage, context)
             context.respond(response)
         }
     }

@@ -10,10 +10,11 @@ internal import Settings
 /// The group coordinators of one lane: one for each partition of `__consumer_offsets` that the lane owns and
 /// this broker leads.
 final class GroupService: LaneService {
-    static let apis = GroupHandlers.served + GroupOffsetHandlers.served
+    static let apis = GroupHandlers.served + GroupOffsetHandlers.served + StreamsGroupHandlers.served
 
     private let core: LaneCore
     let shards: CoordinatorShards<GroupMachine>
+    let streamsTopics = StreamsTopicCreation()
     /// Shared by all shards.
     private let environment: LaneGroupEnvironment
 

@@ -39,4 +39,17 @@ final class LaneGroupEnvironment: GroupEnvironment {
         settings.shareHeartbeat = GroupSetting.shareHeartbeat.value(in: own, core.settings)
         return settings
     }
+
+    func streamsSettings(of group: String) -> StreamsGroupSettings {
+        let (own, broker) = (core.metadata.configurations[ConfigurationResource(.group, group)], core.settings)
+        var settings = StreamsGroupSettings()
+        settings.session = GroupSetting.streamsSession.number(in: own, broker)
+        settings.heartbeat = GroupSetting.streamsHeartbeat.number(in: own, broker)
+        settings.initialDelay = GroupSetting.streamsInitialDelay.number(in: own, broker)
+        settings.assignmentInterval = GroupSetting.streamsAssignment.number(in: own, broker)
+        settings.standbyCount = Int(GroupSetting.streamsStandbys.number(in: own, broker))
+        settings.rackTags = GroupSetting.streamsRackTags.list(in: own, broker)
+        settings.maximumSize = broker[BrokerSettings.streamsMaximumSize]
+        return settings
+    }
 }

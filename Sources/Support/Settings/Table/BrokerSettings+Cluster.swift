@@ -62,7 +62,8 @@ extension BrokerSettings {
     public static let initialFeatures = BrokerSetting<InitialFeaturesChoice>(
         "dmq.new.cluster.features", default: .kafka42,
         meaning: "the feature levels with which a new cluster starts; older ones allow a move to that"
-            + " Kafka release, but leave out share groups, and `kafka-3.9` also eligible leader replicas")
+            + " Kafka release, but leave out share and streams groups, and `kafka-3.9` also"
+            + " eligible leader replicas")
     public static let snapshotBytes = BrokerSetting<Int64>(
         "metadata.log.max.record.bytes.between.snapshots", default: 20 << 20, .atLeast(1), .bytes,
         meaning: "a node writes a metadata snapshot after this many bytes of new metadata records")

@@ -33,7 +33,7 @@ extension BrokerSettings {
         "offsets.retention.check.interval.ms", default: 600_000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between checks for expired committed offsets")
     public static let groupProtocols = BrokerSetting<[GroupProtocolChoice]>(
-        "group.coordinator.rebalance.protocols", default: [.classic, .consumer, .streams], .different,
+        "group.coordinator.rebalance.protocols", default: [.classic, .consumer, .streams],
         meaning: "the rebalance protocols that groups may use; leaving out `consumer` or `streams` turns off"
             + " that protocol, while `classic` is always served, and `share` has no effect")
     public static let groupMinimumSessionMilliseconds = BrokerSetting<Int>(

@@ -67,4 +67,7 @@ public enum GroupProtocolChoice: String, SettingChoice, SettingListElement {
 /// The allowed changes between the classic and the consumer protocol (`group.consumer.migration.policy`).
 public enum GroupMigrationChoice: String, SettingChoice {
     case bidirectional, upgrade, downgrade, disabled
+
+    /// Ignores case, as Kafka does for this setting.
+    public init?(settingText: String) { self.init(rawValue: trimmed(settingText).lowercased()) }
 }

@@ -227,6 +227,7 @@ public struct UnservedKey: Sendable {
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
     ]
 
+    private static let paced = "the size of a group decides how often its assignment is computed"
     private static let builtIn = "tiered storage is built in; see dmq.remote.storage.url"
     private static let untuned = "share groups need no such tuning"
     private static let elsewhere = [
@@ -257,7 +258,12 @@ public struct UnservedKey: Sendable {
         UnservedKey("share.coordinator.state.topic.compression.codec", .ignored, untuned),
         UnservedKey("share.coordinator.state.topic.prune.interval.ms", .ignored, untuned),
         UnservedKey("share.coordinator.cold.partition.snapshot.interval.ms", .ignored, untuned),
-        UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
+        UnservedKey("group.streams.*", .ignored, "there is one assignor, without warm-up tasks"),
+        UnservedKey("group.consumer.assignment.interval.ms", .ignored, paced),
+        UnservedKey("group.consumer.min.assignment.interval.ms", .ignored, paced),
+        UnservedKey("group.consumer.max.assignment.interval.ms", .ignored, paced),
+        UnservedKey("group.consumer.assignor.offload.enable", .ignored, paced),
+        UnservedKey("group.consumer.regex.refresh.interval.ms", .ignored, "patterns follow topics at once"),
         UnservedKey(
             "transaction.two.phase.commit.enable", .refusedUnless(["false"]),
             "transactions cannot be prepared; remove the key"),

@@ -58,7 +58,7 @@ extension RegisterBroker: BrokerCommand {
 
     static func adapt(_ request: inout BrokerRegistrationRequest, to version: Int16, forKafka: Bool) {
         guard forKafka else { return }
-        for (name, levels) in featuresForKafka.sorted(by: { $0.key < $1.key }) {
+        for (name, levels) in ClusterFeature.tolerated.sorted(by: { $0.key < $1.key }) {
             request.features.append(
                 .init(
                     name: name, minSupportedVersion: levels.lowerBound, maxSupportedVersion: levels.upperBound

@@ -96,11 +96,12 @@ final class ControllerAccess: @unchecked Sendable {
 
     /// Sends a command of this broker's own to the active controller, on this node or another.
     ///
+    /// - Parameter client: another node creates topics with the permissions and the quota of this client.
     /// - Parameter completion: called once, on `lane`, when all lanes of this node know what was committed.
     // Not specialized, for the build time: decision 0020.
     @_semantics("optimize.sil.specialize.generic.never")
     func send<Command: BrokerCommand>(
-        _ command: Command, on lane: Lane,
+        _ command: Command, for client: Caller? = nil, on lane: Lane,
         completion: @escaping @Sendable (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
         perform { [lanes] host in
@@ -108,7 +109,7 @@ final class ControllerAccess: @unchecked Sendable {
                 lane.perform { completion(.failure(Self.stopped)) }
                 return
             }
-            host.send(command, milliseconds: Self.searchMilliseconds) { result in
+            host.send(command, for: client, milliseconds: Self.searchMilliseconds) { result in
                 LaneBarrier.wait(for: lanes, then: lane) { completion(result) }
             }
         }

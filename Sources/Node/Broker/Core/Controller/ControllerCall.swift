@@ -11,6 +11,7 @@ internal import Transport
 final class ControllerCall<Command: BrokerCommand> {
     private let host: ControllerHost
     private let command: Command
+    private let client: Caller?
     private let deadline: UInt64
     private let completion: (Result<Command.Outcome, CommandRefusal>) -> Void
     private var backoff = Backoff(first: 20, longest: 320)
@@ -22,11 +23,12 @@ final class ControllerCall<Command: BrokerCommand> {
     ///   - milliseconds: after so long without an active controller the last refusal is the answer.
     ///   - completion: called once, on this lane.
     init(
-        _ host: ControllerHost, _ command: Command, milliseconds: Int64,
+        _ host: ControllerHost, _ command: Command, for client: Caller?, milliseconds: Int64,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
         self.host = host
         self.command = command
+        self.client = client
         deadline = host.core.lane.moment(afterMilliseconds: milliseconds)
         self.completion = completion
     }
@@ -47,7 +49,7 @@ final class ControllerCall<Command: BrokerCommand> {
                 return ask(leader, at: address, use) { [self] in completeOrRetry($0) }
             }
             // Created topics must be known to this node when the answer arrives, as for a client's request.
-            guard host.kafka.contains(leader) else { return forward(to: leader, at: address) }
+            guard host.kafka.contains(leader), client == nil else { return forward(to: leader, at: address) }
             // Kafka accepts no Envelope without a client's principal.
             ask(leader, at: address, .commands) { [self] result in
                 host.catchUp(withKafka: leader, at: address) { [self] in completeOrRetry(result) }
@@ -96,7 +98,12 @@ final class ControllerCall<Command: BrokerCommand> {
         } catch {
             return completion(.failure(CommandRefusal(.invalidRequest, "\(error)")))
         }
-        host.forward(EnvelopeRequest(requestData: frame), to: leader, at: address) { [self] result in
+        var envelope = EnvelopeRequest(requestData: frame)
+        if let client {
+            envelope.requestPrincipal = client.serializedPrincipal
+            envelope.clientHostAddress = client.host.bytes
+        }
+        host.forward(envelope, to: leader, at: address) { [self] result in
             guard case .success(let response) = result else {
                 return completeOrRetry(
                     .failure(CommandRefusal(.notController, "node \(leader) is not the active controller")))

@@ -275,10 +275,10 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     }
 
     func send<Command: BrokerCommand>(
-        _ command: Command, milliseconds: Int64,
+        _ command: Command, for client: Caller? = nil, milliseconds: Int64,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
-        ControllerCall(self, command, milliseconds: milliseconds, completion: completion).attempt()
+        ControllerCall(self, command, for: client, milliseconds: milliseconds, completion: completion).attempt()
     }
 
     /// A heartbeat renews the broker's session; a broker that may shut down is fenced at once.

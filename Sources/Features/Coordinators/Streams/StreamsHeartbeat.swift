@@ -1,0 +1,201 @@
+internal import KafkaProtocol
+
+/// Decides the records and the response for one heartbeat of a member that joins a streams group or stays in
+/// it. The initializer makes all checks, so a refused heartbeat changes nothing.
+struct StreamsHeartbeat {
+    private let request: StreamsGroupHeartbeatRequest
+    private let group: StreamsGroup
+    private let settings: StreamsGroupSettings
+    private let owned: TaskSet?
+    /// The ID under which the group knows the member so far. A static member returns with another one.
+    private let formerID: String
+    private let former: StreamsMember?
+    private var member: StreamsMember
+    private var target: TaskSet
+    private var targetEpoch: Int32
+    private var statuses: [StreamsStatus] = []
+    let plan: TopologyPlan
+    private(set) var records: [StreamsGroupRecord] = []
+    private(set) var workCount = 0
+
+    init(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup, _ settings: StreamsGroupSettings, _ environment: any GroupEnvironment) throws(GroupRefusal) {
+        self.request = request
+        self.group = group
+        self.settings = settings
+        owned = request.ownedTasks
+        formerID = try Self.identify(request, in: group)
+        former = group.members[formerID]
+        member = former ?? StreamsMember()
+        target = group.targets[formerID] ?? []
+        targetEpoch = group.targetMetadata.assignmentEpoch
+        if let topology = try Self.newTopology(request, in: group) {
+            plan = TopologyPlan(topology, environment)
+            records = [.topology(topology.value)]
+        } else if let known = group.plan(in: environment) {
+            plan = known
+        } else {
+            throw GroupRefusal(.fencedMemberEpoch, "The group has no topology. The member must rejoin.")
+        }
+        if request.isJoining { try checkJoin() } else { try checkEpochAndTasks() }
+    }
+
+    // MARK: Checks
+
+    /// Returns the ID under which the group knows the sender, or the sender's own if it is new.
+    static func identify(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup) throws(GroupRefusal) -> String {
+        let id = request.memberID
+        guard let instance = request.instanceID, let holder = group.staticMembers[instance] else {
+            if request.isJoining || request.instanceID == nil && group.members[id] != nil { return id }
+            throw GroupMachine.unknown(id)
+        }
+        if ExactName(holder) == ExactName(id) { return id }
+        let isReleased = group.members[holder]?.current.epoch == ConsumerMember.pausingEpoch
+        if request.isJoining, isReleased, group.members[id] == nil { return holder }
+        throw GroupRefusal(request.isJoining ? .unreleasedInstanceID : .fencedInstanceID, "Instance ID \(instance) belongs to member \(holder).")
+    }
+
+    /// Returns the request's topology if it replaces the group's.
+    private static func newTopology(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup) throws(GroupRefusal) -> StreamsTopology? {
+        guard let sent = request.topology.map({ StreamsTopology($0) }) else { return nil }
+        if let defect = sent.defect { throw GroupRefusal(.streamsInvalidTopology, defect) }
+        if sent.value == group.topology?.value { return nil }
+        guard let stored = group.topology, !group.isEmpty else { return sent }
+        if sent.value.epoch < stored.value.epoch { return nil }
+        throw GroupRefusal(.invalidRequest, "The group's members run another topology. Stop them all, and wait until the group is empty.")
+    }
+
+    private func checkJoin() throws(GroupRefusal) {
+        if plan.isInvalid, let obstacle = plan.obstacle { throw GroupRefusal(.streamsInvalidTopology, obstacle.text) }
+        if former == nil, group.members.count >= settings.maximumSize {
+            throw GroupRefusal(.groupMaxSizeReached, "The streams group has reached its maximum size of \(settings.maximumSize).")
+        }
+    }
+
+    private func checkEpochAndTasks() throws(GroupRefusal) {
+        let (epoch, current) = (request.memberEpoch, member.current)
+        let foreign = owned?.filter { !current.holds($0) }
+        let hasMissedResponse = epoch < current.epoch && epoch == current.previousEpoch && foreign?.isEmpty == true
+        guard epoch == current.epoch || hasMissedResponse else {
+            throw GroupRefusal(.fencedMemberEpoch, "The member's epoch is \(current.epoch), not \(epoch). It must rejoin.")
+        }
+        if plan.obstacle == nil, foreign?.allSatisfy({ plan.contains($0.task) }) == false {
+            throw GroupRefusal(.invalidRequest, "The member reports a task that the topology does not have.")
+        }
+    }
+
+    // MARK: Decisions
+
+    mutating func run(_ caller: GroupCaller, _ now: CoordinatorMoment) -> StreamsGroupHeartbeatResponse {
+        if group.isEmpty { group.endOfInitialDelay = now.deadline(after: settings.initialDelay) }
+        if request.shutdownApplication { group.shutdownRequester = group.shutdownRequester ?? request.memberID }
+        member.metadata.update(request, caller)
+        let (own, latest) = (member.metadata.topologyEpoch, plan.topology.value.epoch)
+        if own < latest {
+            statuses.append(StreamsStatus(.staleTopology, "The member has topology epoch \(own), the group \(latest)."))
+        }
+        let epoch = updateGroupEpoch()
+        if isSuccessor { records += StreamsGroupRecord.removal(of: formerID) }
+        if isSuccessor || member.metadata != former?.metadata { records.append(.member(request.memberID, member.metadata)) }
+        if isSuccessor { record(target, for: request.memberID) }
+        if epoch > targetEpoch {
+            if let reason = reasonToWait(now) {
+                statuses.append(StreamsStatus(.assignmentDelayed, reason))
+            } else {
+                assign(epoch: epoch, now)
+            }
+        }
+        reconcile()
+        return response()
+    }
+
+    private var isSuccessor: Bool { ExactName(formerID) != ExactName(request.memberID) }
+
+    /// The group's members once the records are applied.
+    private var members: NameDictionary<StreamsMember> {
+        var all = group.members
+        all[formerID] = nil
+        all[request.memberID] = member
+        return all
+    }
+
+    private mutating func updateGroupEpoch() -> Int32 {
+        var metadata = group.metadata
+        metadata.metadataHash = plan.topicsHash
+        metadata.validatedTopologyEpoch = plan.obstacle == nil ? plan.topology.value.epoch : -1
+        metadata.lastAssignmentConfigs = settings.recorded
+        if metadata != group.metadata || member.metadata.placement != former?.metadata.placement {
+            metadata.epoch = group.nextEpoch
+            records.append(.group(metadata))
+        }
+        return metadata.epoch
+    }
+
+    private func reasonToWait(_ now: CoordinatorMoment) -> String? {
+        if now.monotonicMilliseconds < group.endOfInitialDelay {
+            return "The first assignment waits for more members (streams.initial.rebalance.delay.ms)."
+        }
+        let last = group.targetMetadata.assignmentTimestamp
+        guard last > 0, (0..<settings.assignmentInterval).contains(now.age(of: last)) else { return nil }
+        return "The next assignment is not due yet (streams.assignment.interval.ms)."
+    }
+
+    private mutating func assign(epoch: Int32, _ now: CoordinatorMoment) {
+        let all = members.sorted { ExactName($0.key) < ExactName($1.key) }
+        var previous = group.targets
+        if isSuccessor { previous[request.memberID] = target }
+        let targets = StickyTaskAssignor.assign(plan, to: all.map(\.value.metadata), previous: all.map { previous[$0.key] ?? [] }, settings)
+        for (id, tasks) in zip(all.map(\.key), targets) {
+            if tasks != previous[id] { record(tasks, for: id) }
+            if ExactName(id) == ExactName(request.memberID) { target = tasks }
+            workCount += 1 + tasks.count
+        }
+        targetEpoch = epoch
+        records.append(.targetEpoch(.init(assignmentEpoch: epoch, assignmentTimestamp: now.wallClockMilliseconds)))
+    }
+
+    private mutating func record(_ tasks: TaskSet, for id: String) {
+        let value = StreamsGroupTargetAssignmentMemberValue(activeTasks: tasks.lists(.active), standbyTasks: tasks.lists(.standby), warmupTasks: tasks.lists(.warmup))
+        records.append(.target(member: id, value))
+    }
+
+    private mutating func reconcile() {
+        var current = member.current
+        if request.isJoining {
+            // The member runs nothing, and may be in another process now, so each task is checked again.
+            current.assigned = []
+            current.state = .unreleased
+        }
+        if !current.isReconciled(to: targetEpoch) { workCount += target.count }
+        current.reconcile(to: target, epoch: targetEpoch, owned: owned) {
+            group.isFree($0, for: formerID, in: member.metadata.processID)
+        }
+        if current == former?.current { return }
+        current.previousEpoch = request.memberEpoch
+        member.current = current
+        records.append(.current(member: request.memberID, current.value))
+    }
+
+    private mutating func response() -> StreamsGroupHeartbeatResponse {
+        let (id, assigned) = (request.memberID, member.current.assigned)
+        var response = StreamsGroupHeartbeatResponse(member: id, epoch: member.current.epoch)
+        response.heartbeatIntervalMilliseconds = Int32(clamping: settings.heartbeat)
+        response.status = (statuses + group.obstacles(plan)).map { .init(statusCode: $0.code.rawValue, statusDetail: $0.text) }
+        let isNews = request.isJoining || assigned != former?.current.assigned
+        if isNews || owned != nil { group.sessions[id]?.isConfirmed = !isNews && owned == assigned }
+        if group.sessions[id]?.isConfirmed != true {
+            response.activeTasks = assigned.lists(.active)
+            response.standbyTasks = assigned.lists(.standby)
+            response.warmupTasks = assigned.lists(.warmup)
+            workCount += assigned.count
+        }
+        let epoch = group.endpoints.epoch(replacing: former, with: member, plan)
+        response.endpointInformationEpoch = epoch
+        if epoch != request.endpointInformationEpoch {
+            response.partitionsByUserEndpoint = group.endpoints.rows(epoch: epoch, plan) {
+                for one in group.members.values { workCount += 1 + one.current.assigned.count }
+                return Array(members.values)
+            }
+        }
+        return response
+    }
+}

@@ -1,0 +1,64 @@
+internal import KafkaProtocol
+
+/// The unit of work in a streams group: one partition number of all inputs of a subtopology.
+struct StreamsTask: Hashable {
+    let subtopology: ExactName
+    let partition: Int32
+
+    init(_ subtopology: String, _ partition: Int32) {
+        self.subtopology = ExactName(subtopology)
+        self.partition = partition
+    }
+}
+
+/// A task in the role in which a member runs it.
+struct TaskCopy: Hashable {
+    /// dmq assigns no warm-up tasks, but a group that comes from Kafka may have some.
+    enum Role { case active, standby, warmup }
+
+    let task: StreamsTask
+    let role: Role
+}
+
+/// The tasks of one subtopology in a message. Each message has a type of its own for them.
+protocol TaskList {
+    var subtopologyID: String { get }
+    var partitions: [Int32] { get }
+    init(subtopologyID: String, partitions: [Int32])
+}
+
+extension StreamsGroupHeartbeatRequest.TaskIDs: TaskList {}
+extension StreamsGroupHeartbeatResponse.TaskIDs: TaskList {}
+extension StreamsGroupDescribeResponse.TaskIDs: TaskList {}
+extension StreamsGroupTargetAssignmentMemberValue.TaskIDs: TaskList {}
+extension StreamsGroupCurrentMemberAssignmentValue.TaskIDs: TaskList {
+    init(subtopologyID: String, partitions: [Int32]) {
+        self.init(subtopologyID: subtopologyID, partitions: partitions, assignmentEpochs: nil)
+    }
+}
+
+typealias TaskSet = Set<TaskCopy>
+
+extension TaskSet {
+    init<List: TaskList>(active: [List], standby: [List], warmup: [List]) {
+        self.init()
+        for (role, lists) in [(TaskCopy.Role.active, active), (.standby, standby), (.warmup, warmup)] {
+            for list in lists {
+                for partition in list.partitions {
+                    insert(TaskCopy(task: StreamsTask(list.subtopologyID, partition), role: role))
+                }
+            }
+        }
+    }
+
+    /// The tasks that have a role, sorted so that equal sets are always encoded the same way.
+    func lists<List: TaskList>(_ role: TaskCopy.Role) -> [List] {
+        var partitions: [ExactName: [Int32]] = [:]
+        for one in self where one.role == role {
+            partitions[one.task.subtopology, default: []].append(one.task.partition)
+        }
+        return partitions.sorted { $0.key < $1.key }.map {
+            List(subtopologyID: $0.key.text, partitions: $0.value.sorted())
+        }
+    }
+}
