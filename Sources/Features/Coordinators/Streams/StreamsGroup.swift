@@ -136,7 +136,7 @@ final class StreamsGroup: HeartbeatGroup {
     func removal(of ids: [String]) -> [StreamsGroupRecord] {
         var bumped = metadata
         bumped.epoch = nextEpoch
-        var records = [.group(bumped)] + ids.flatMap(StreamsGroupRecord.removal)
+        var records: [StreamsGroupRecord] = [.group(bumped)] + ids.flatMap(StreamsGroupRecord.removal)
         if ids.count == members.count { records.append(.targetEpoch(.init(assignmentEpoch: bumped.epoch))) }
         return records
     }

@@ -5,7 +5,7 @@ internal import KafkaProtocol
 extension StreamsGroupDescribeResponse.DescribedGroup {
     init(_ group: StreamsGroup, _ plan: TopologyPlan?) {
         self.init(groupID: group.id, groupState: group.state.rawValue, groupEpoch: group.metadata.epoch, assignmentEpoch: group.targetMetadata.assignmentEpoch)
-        topology = plan.map { .init($0) }
+        topology = plan.map { StreamsGroupDescribeResponse.Topology($0) }
         members = group.members.sorted { $0.key < $1.key }.map { .init($0.key, $0.value, target: group.targets[$0.key] ?? []) }
         // The response has no field for statuses. Clients ignore this one while there is no error.
         let reasons = group.isEmpty ? [] : group.obstacles(plan).map(\.text)
