@@ -35,7 +35,7 @@ final class StreamsGroup: HeartbeatGroup {
     private var holders: [StreamsTask: [(member: ExactName, role: TaskCopy.Role)]] = [:]
 
     // The rest is not stored.
-    var endpoints = EndpointTable()
+    var endpoints = StreamsEndpoints()
     var sessions: NameDictionary<Session> = [:]
     /// When the timer for the sessions fires.
     var timer: Int64?

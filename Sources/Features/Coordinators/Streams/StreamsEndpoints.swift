@@ -2,7 +2,7 @@ internal import KafkaProtocol
 internal import Queues
 
 /// The partitions that each endpoint of an application serves, for interactive queries.
-struct EndpointTable {
+struct StreamsEndpoints {
     typealias Response = StreamsGroupHeartbeatResponse
 
     /// The sum of the hashes of all members that have an endpoint.
@@ -24,7 +24,8 @@ struct EndpointTable {
         guard let member, let endpoint = member.metadata.userEndpoint else { return 0 }
         var text = ""
         for role in [TaskCopy.Role.active, .standby] {
-            for list: Response.TaskIDs in member.current.assigned.lists(role) {
+            let lists: [Response.TaskIDs] = member.current.assigned.lists(role)
+            for list in lists {
                 text += "\(list.subtopologyID):\(list.partitions.map { String($0) }.joined(separator: ","));"
             }
             text += "@\(endpoint.port):\(endpoint.host);"
