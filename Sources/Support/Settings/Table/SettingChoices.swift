@@ -61,10 +61,13 @@ public enum LogLevelChoice: String, SettingChoice {
 
 /// A rebalance protocol of consumer groups (`group.coordinator.rebalance.protocols`).
 public enum GroupProtocolChoice: String, SettingChoice, SettingListElement {
-    case classic, consumer
+    case classic, consumer, streams, share
 }
 
 /// The allowed changes between the classic and the consumer protocol (`group.consumer.migration.policy`).
 public enum GroupMigrationChoice: String, SettingChoice {
     case bidirectional, upgrade, downgrade, disabled
+
+    /// Ignores case, as Kafka does for this setting.
+    public init?(settingText: String) { self.init(rawValue: trimmed(settingText).lowercased()) }
 }
