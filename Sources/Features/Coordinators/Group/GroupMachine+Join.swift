@@ -89,18 +89,17 @@ extension GroupMachine {
         if joiner.protocolType.isEmpty || joiner.protocols.isEmpty {
             return joiner.refusal(.inconsistentGroupProtocol)
         }
-        if let group = consumerGroups[joiner.groupID] {
-            guard group.members.isEmpty else { return join(joiner, into: group, now, &effects) }
-            guard joiner.memberID.isEmpty else { return joiner.refusal(.unknownMemberID) }
-            // A new classic group takes the ID and the offsets of the empty consumer group.
-            effects.records += group.tombstones.map { .consumer($0) }
-            consumerGroups[group.id] = nil
+        if let group = consumerGroups[joiner.groupID], !group.isEmpty {
+            return join(joiner, into: group, now, &effects)
         }
         let isUnknown = joiner.memberID.isEmpty
-        if isUnknown, let empty = streamsGroups[joiner.groupID] {
-            // The classic group takes over the offsets.
-            effects.records += empty.deletion
-            streamsGroups.forget(empty.id)
+        if isUnknown,
+            let deletion = consumerGroups[joiner.groupID]?.deletion ?? streamsGroups[joiner.groupID]?.deletion
+        {
+            // A new classic group takes the ID and the offsets of the empty group.
+            effects.records += deletion
+            consumerGroups[joiner.groupID] = nil
+            streamsGroups.forget(joiner.groupID)
         }
         guard let group = groups[joiner.groupID] ?? (isUnknown ? make(joiner.groupID, now) : nil) else {
             return joiner.refusal(.unknownMemberID)

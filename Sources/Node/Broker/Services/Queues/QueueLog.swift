@@ -73,7 +73,7 @@ struct QueueLog {
                 from: Offset(offset), upTo: slice.nextOffset, access: access)
         }
         let byProducer = Dictionary(grouping: aborted, by: \.producerID)
-        var batches = try batches(in: slice)
+        var batches = try self.batches(in: slice)
         for index in batches.indices where batches[index].header.attributes.isTransactional {
             let header = batches[index].header
             batches[index].isAborted = byProducer[header.producerID, default: []].contains {
