@@ -24,6 +24,14 @@ public struct SourceGroup: Sendable {
     public private(set) var sharedTopics: [String]?
     /// See `QueueFigures.finishedAhead`.
     public private(set) var finishedAhead: Int64 = 0
+    /// The source lists it as a streams group.
+    public var isStreamsGroup = false
+
+    /// The topics with which the group's settings follow; nil if they do not follow. A queue would lose its
+    /// rules without them, and a streams group its standbys.
+    public var settingTopics: [String]? {
+        isStreamsGroup ? Array(NameSet(positions.map(\.partition.topic))) : sharedTopics
+    }
 
     /// The share groups of a response.
     public static func all(in response: DescribeShareGroupOffsetsResponse) -> [SourceGroup] {

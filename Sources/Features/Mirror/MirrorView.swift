@@ -107,7 +107,7 @@ public struct MirrorView: Sendable {
         positions = NameDictionary(uniqueKeysWithValues: self.topics.enumerated().map { ($1.name, $0) })
     }
 
-    subscript(name: String) -> Topic? { positions[name].map { topics[$0] } }
+    public subscript(name: String) -> Topic? { positions[name].map { topics[$0] } }
 
     /// The pause between checks whose cost grows with the topics: `interval` for each 200, at most six times.
     public func stretched(_ interval: Int) -> Int64 { Int64(interval * min(1 + topics.count / 200, 6)) }

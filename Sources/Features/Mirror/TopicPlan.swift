@@ -156,11 +156,11 @@ public struct TopicPlan: Sendable {
         return changes
     }
 
-    /// Adds the changes to the settings of share groups.
+    /// Adds the changes to the settings of share groups and streams groups.
     /// - Parameters:
     ///   - known: the names of the settings that this cluster has.
     ///   - refusal: why this cluster does not accept a setting with a value; nil if it does.
-    public mutating func addQueues(
+    public mutating func addGroupSettings(
         _ settings: DescribeConfigsResponse, known: [String], _ metadata: MetadataImage,
         refusal: (String, String) -> String?
     ) {
@@ -189,11 +189,11 @@ public struct TopicPlan: Sendable {
             (unread, "need DescribeConfigs at the source for their settings to follow"),
             (foreign, "have other settings in this cluster, and keep them"),
         ] where !names.isEmpty {
-            notes.append("\(Self.warningPrefix)share groups \(text): \(shortList(names, limit: 5))")
+            notes.append("\(Self.warningPrefix)groups \(text): \(shortList(names, limit: 5))")
         }
     }
 
-    /// - Returns: false if the settings belong to a queue of this cluster with the same name.
+    /// - Returns: false if the settings belong to a group of this cluster with the same name.
     private mutating func add(
         _ change: UpdateMirrorRequest.Group, hasSettings: Bool, _ metadata: MetadataImage
     ) -> Bool {

@@ -45,6 +45,7 @@ final class GroupFollower {
         /// How many of them are copied, and the questions whose answers are not.
         var copiedCount = 0
         var answered: [Question] = []
+        var streamsGroups: NameSet = []
         /// The next round has not waited for this one.
         var isOvertaken = false
         /// The groups with offsets in the mirror's topics, and those of them that have other offsets here.
@@ -141,6 +142,8 @@ final class GroupFollower {
             let chosen = list.groups.filter { round.view.mirror.groupFilter.includes($0.groupID) }
             let names = chosen.filter { $0.protocolType != "share" }.map(\.groupID)
             let queues = chosen.filter { $0.protocolType == "share" }.map(\.groupID)
+            round.streamsGroups.formUnion(
+                chosen.filter { $0.protocolType == streamsGroupType }.map(\.groupID))
             let isBatched = source.supports(.offsetFetch, Self.batchVersions, at: node)
             let count = isBatched ? Self.groupsPerRequest : 1
             forAll(
@@ -182,7 +185,10 @@ final class GroupFollower {
             switch result {
             case .failure(let failure): round.failure = failure.description
             case .success(let answer):
-                round.groups += SourceGroup.all(in: answer.body, single: isBatched ? nil : names[0])
+                for var group in SourceGroup.all(in: answer.body, single: isBatched ? nil : names[0]) {
+                    group.isStreamsGroup = round.streamsGroups.contains(group.name)
+                    round.groups.append(group)
+                }
             }
             done()
         }

@@ -19,8 +19,8 @@ final class TopicFollower {
     private(set) var completeTime: Duration?
     /// A source without an authorizer is not asked for ACLs before this time, because it logs each refusal.
     private var nextRulesTime = Duration.zero
-    /// The share groups whose settings follow.
-    private var queues: NameSet = []
+    /// The share groups and streams groups whose settings follow.
+    private var configured: NameSet = []
     private var rollback = RollbackWatch()
     /// The source's metadata offsets in the responses of this round.
     private var sourceOffsets: [Offset] = []
@@ -46,12 +46,12 @@ final class TopicFollower {
     /// Takes the groups that the source has listed. A group with a promoted topic belongs to this cluster.
     /// - Parameter areAll: whether other groups are deleted.
     func takeGroups(_ groups: [SourceGroup], _ view: MirrorView, areAll: Bool) {
-        let names = groups.filter { $0.sharedTopics != nil }.filter { group in
-            let topics = view.topics.filter { group.sharedTopics?.contains($0.name) == true }
+        let names = groups.filter { group in
+            let topics = (group.settingTopics ?? []).compactMap { view[$0] }
             return !topics.isEmpty && topics.allSatisfy(\.stage.follows)
         }.map(\.name)
-        if !names.allSatisfy(queues.contains) { loop.wake() }
-        queues = areAll ? NameSet(names) : queues.subtracting(groups.map(\.name)).union(names)
+        if !names.allSatisfy(configured.contains) { loop.wake() }
+        configured = areAll ? NameSet(names) : configured.subtracting(groups.map(\.name)).union(names)
     }
 
     private func refusal(ofGroupSetting name: String, _ value: String) -> String? {
@@ -140,7 +140,7 @@ final class TopicFollower {
                 resourceType: ConfigurationResourceType.topic.rawValue, resourceName: $0,
                 configurationKeys: TopicPlan.followedSettings(of: $0, view))
         }
-        let groups = queues.sorted().filter(view.mirror.groupFilter.includes).map {
+        let groups = configured.sorted().filter(view.mirror.groupFilter.includes).map {
             DescribeConfigsRequest.DescribeConfigsResource(
                 resourceType: ConfigurationResourceType.group.rawValue, resourceName: $0,
                 configurationKeys: nil)
@@ -160,8 +160,9 @@ final class TopicFollower {
                 found, settings.map(Self.normalized), target.core.metadata,
                 now: Timestamp(target.core.lane.timeSource.wallClockMilliseconds()), defaults: defaults.text)
             if let settings {
-                plan.addQueues(
-                    settings, known: GroupSetting.ofShareGroups.map(\.name), target.core.metadata,
+                plan.addGroupSettings(
+                    settings, known: (GroupSetting.ofShareGroups + GroupSetting.ofStreamsGroups).map(\.name),
+                    target.core.metadata,
                     refusal: refusal)
             }
             let isDue = target.core.monotonicTime >= nextRulesTime || view.isDraining || !plan.updates.isEmpty
