@@ -129,7 +129,7 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
 
 
 @pytest.mark.parametrize(
-    ("key", "subject"), [(LIST_GROUPS, "the queues of 1 broker"), (SCRUB, "reports of damaged files")]
+    ("key", "subject"), [(LIST_GROUPS, "the groups of 1 broker"), (SCRUB, "reports of damaged files")]
 )
 def test_health_names_what_it_could_not_check_in_time(system, key, subject):
     with Relay() as relay:

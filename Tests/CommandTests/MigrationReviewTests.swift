@@ -78,7 +78,7 @@ import Testing
         expect("difference: topic t: min.insync") { $0.topics[0].minimumInSync = 3 }
         expect("difference: topic t: dmq ignores") { $0.topics[0].settings["other.key"] = "1" }
         expect("blocker: group s: share groups") { $0.groups = [("s", "share")] }
-        expect("blocker: group s: dmq has no streams") { $0.groups = [("s", "streams")] }
+        expect("blocker: group s: dmq has no later") { $0.groups = [("r", "streams"), ("s", "later")] }
         expect("difference: group b: Kafka 3.9") { $0.features["metadata.version"] = 21 }
     }
 

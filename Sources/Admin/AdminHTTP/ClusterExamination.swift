@@ -43,21 +43,34 @@ struct ClusterExamination {
             in: (try? call.ask(question, version: 4))?.unknownTaggedFields ?? [])
         facts.addServices(
             balance: balance, unreadableSettings: unreadable, mirrors: mirrors,
-            queueProblems: try Self.queues(call, except: found.missing + unreachable))
+            groups: try Self.groups(call, except: found.missing + unreachable))
         facts.integrity = try ScrubEndpoints.ask(.describe, except: found.missing + unreachable, call).reports
         let damaged = facts.integrity.flatMap(\.damage).map(\.partition.topic)
         let visible = try call.describable(topics: Array(survey.topics) + damaged)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
     }
 
-    private static func queues(_ call: Call, except absent: [Int32]) throws(RequestRefusal) -> [(
-        group: String, problem: String
-    )] {
-        guard try call.node().hasTopic(.shareGroupState) else { return [] }
-        let request = ListGroupsRequest.forQueueProblems
-        let others = try call.askOthers(version: 5) { absent.contains($0) ? nil : request }
-        let responses = try [call.ask(request, version: 5)] + others.answers.map(\.response)
-        return responses.flatMap(\.queueProblems)
+    private static func groups(_ call: Call, except absent: [Int32]) throws(RequestRefusal) -> GroupProblems {
+        var problems = GroupProblems()
+        guard try call.node().hasTopic(.consumerOffsets) else { return problems }
+        let request = GroupProblems.request
+        let own = try call.ask(request, version: 5)
+        let lists = try call.askOthers(version: 5) { absent.contains($0) ? nil : request }.answers
+        var described = own.readinessQuestion.flatMap { try? call.ask($0, version: 0) }?.groups ?? []
+        var questions: [Int32: StreamsGroupDescribeRequest] = [:]
+        for (broker, list) in lists { questions[broker] = list.readinessQuestion }
+        if !questions.isEmpty {
+            // Another broker answers with the rights of this node, and the reasons name topics.
+            let others = try call.askOthers(version: 0) { [questions] in questions[$0] }
+            let found = others.answers.flatMap(\.response.groups)
+            let groups = try call.describable(groups: found.map(\.groupID))
+            let topics = try call.describable(topics: found.flatMap(\.topicNames))
+            described += found.filter {
+                groups.contains($0.groupID) && $0.topicNames.allSatisfy(topics.contains)
+            }
+        }
+        for list in [own] + lists.map(\.response) { problems.add(list, described) }
+        return problems
     }
 
     // MARK: Contacts

@@ -14,6 +14,8 @@ struct GroupDescription {
         /// The partitions that it will read once the others have released them (KIP-848); nil in classic
         /// groups.
         var target: [TopicPartition]?
+        /// Nil unless the group is a streams group.
+        var tasks: (processID: String, assignment: StreamsGroupDescribeResponse.Assignment)?
     }
 
     /// The type and the protocol type of share groups.
@@ -25,6 +27,8 @@ struct GroupDescription {
     /// Grows with each change of members or topics (KIP-848); nil in classic groups.
     let epoch: Int32?
     private(set) var members: [Member]
+    /// Why a streams group is not ready.
+    private(set) var problem: String?
 
     /// Whether members still release partitions to each other.
     var isReconciling: Bool {
@@ -39,6 +43,8 @@ struct GroupDescription {
         } else if let found = try Self.classicGroup(id, call) {
             self = found
         } else if let found = try Self.shareGroup(id, call) {
+            self = found
+        } else if let found = try Self.streamsGroup(id, call) {
             self = found
         } else {
             throw RequestRefusal(.groupIDNotFound, "no broker keeps such a group", subject: "group \(id)")
@@ -108,6 +114,34 @@ struct GroupDescription {
             type: shareType, protocolType: shareType, state: found.groupState, epoch: found.groupEpoch,
             members: members
         ).visible(to: call)
+    }
+
+    /// Nil if there is no streams group with this ID.
+    /// - Throws: unless the caller may describe all topics of the topology, as the coordinator demands.
+    private static func streamsGroup(_ id: String, _ call: Call) throws(RequestRefusal) -> GroupDescription? {
+        let request = StreamsGroupDescribeRequest(groupIDs: [id])
+        let response = try call.askCoordinator(of: id, request, version: 0) { $0.groups.first?.errorCode }
+        guard let found = response.groups.first, !isAbsence(found.errorCode),
+            found.errorCode != .unsupportedVersion
+        else { return nil }
+        try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
+        let metadata = try call.ask(TaskInputs.request(for: found), version: 9)
+        if metadata.topics.contains(where: { $0.errorCode == .topicAuthorizationFailed }) {
+            throw RequestRefusal(.topicAuthorizationFailed, nil, subject: "group \(id)")
+        }
+        let inputs = TaskInputs(found, metadata)
+        var group = GroupDescription(
+            type: streamsGroupType, protocolType: streamsGroupType, state: found.groupState,
+            epoch: found.groupEpoch,
+            members: found.members.map { member in
+                Member(
+                    id: member.memberID, instanceID: member.instanceID, clientID: member.clientID,
+                    host: member.clientHost, partitions: inputs.partitions(of: member.assignment),
+                    target: inputs.partitions(of: member.targetAssignment),
+                    tasks: (member.processID, member.assignment))
+            })
+        group.problem = found.problem
+        return group
     }
 
     /// Another broker answers with the rights of this node, and no broker filters a classic assignment.

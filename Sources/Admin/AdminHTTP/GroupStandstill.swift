@@ -13,6 +13,8 @@ enum GroupStandstill: String, CaseIterable {
     case rebalancing = "REBALANCING"
     /// A member has the partition and commits nothing.
     case notCommitting = "NOT_COMMITTING"
+    /// A streams group lacks topics, so its members get no tasks.
+    case notReady = "NOT_READY"
 
     /// What is known of a group in one partition.
     struct Progress {
@@ -43,12 +45,13 @@ enum GroupStandstill: String, CaseIterable {
     ) -> GroupStandstill {
         if progress.offset < progress.startOffset { return .recordDeleted }
         guard let group, !group.members.isEmpty else { return .noMember }
+        if group.problem != nil { return .notReady }
         if group.isReconciling || group.state.hasSuffix("Rebalance") { return .rebalancing }
         return group.members.contains { $0.partitions.contains(partition) } ? .notCommitting : .notAssigned
     }
 
     /// Lost records come first, and groups that may only be out of use last.
-    static let worstFirst: [Self] = [.recordDeleted, .notCommitting, .rebalancing, .notAssigned, .noMember]
+    static let worstFirst: [Self] = [.recordDeleted, .notReady, .notCommitting, .rebalancing, .notAssigned, .noMember]
 
     /// One sentence for all groups that are stalled for this reason.
     func summary(groups: [String], partitionCount: Int) -> String {
@@ -59,6 +62,7 @@ enum GroupStandstill: String, CaseIterable {
             case .notAssigned: "no member is assigned"
             case .rebalancing: "a rebalance has not ended"
             case .notCommitting: "the members do not commit"
+            case .notReady: "topics of the application are missing or do not fit"
             }
         let names = shortList(groups, limit: 3)
         return (groups.count == 1 ? "Group \(names) is" : "Groups \(names) are")
@@ -72,6 +76,7 @@ enum GroupStandstill: String, CaseIterable {
         case .notAssigned: "No member of the group reads this partition."
         case .rebalancing: "The members of the group are still dividing the partitions."
         case .notCommitting: "The member that reads this partition does not get past this record."
+        case .notReady: "The members get no tasks, because topics are missing or do not fit."
         }
     }
 
@@ -88,6 +93,7 @@ enum GroupStandstill: String, CaseIterable {
         case .notCommitting:
             "Look at the record and at the log of the client. To skip the record, stop the group and move "
                 + "its offset."
+        case .notReady: "Create or correct the topics that dmq group describe names."
         }
     }
 }

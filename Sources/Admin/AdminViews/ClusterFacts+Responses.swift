@@ -26,10 +26,10 @@ extension ClusterFacts {
         blockers.append(finding)
     }
 
-    /// Adds the problems that the balancer, the stored settings, the mirrors and the queues report.
+    /// Adds the problems that the balancer, the stored settings, the mirrors and the groups report.
     public mutating func addServices(
         balance: BalanceStatus?, unreadableSettings: String?, mirrors: [ManageMirrorResponse.Status],
-        queueProblems: [(group: String, problem: String)]
+        groups: GroupProblems
     ) {
         standings += (balance?.brokers ?? []).filter { brokers.contains($0.id) }.compactMap {
             Finding.ofBroker(
@@ -40,6 +40,6 @@ extension ClusterFacts {
         }
         if let finding = Finding.ofUnreadableSettings(unreadableSettings) { blockers.append(finding) }
         blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
-        blockers += Finding.ofQueues(queueProblems)
+        blockers += Finding.ofQueues(groups.queues) + Finding.ofUnreadyGroups(groups.unready)
     }
 }

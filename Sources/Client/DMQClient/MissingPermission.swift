@@ -33,7 +33,7 @@ public enum MissingPermission {
         case .addOffsetsToTxn, .txnOffsetCommit: code == .transactionalIDAuthorizationFailed ? .write : .read
         case .fetch, .joinGroup, .syncGroup, .heartbeat, .leaveGroup, .offsetCommit, .describeProducers: .read
         case .shareFetch, .shareAcknowledge, .alterShareGroupOffsets: .read
-        case .shareGroupDescribe, .describeShareGroupOffsets: .describe
+        case .shareGroupDescribe, .describeShareGroupOffsets, .streamsGroupDescribe: .describe
         case .consumerGroupHeartbeat, .shareGroupHeartbeat:
             code == .topicAuthorizationFailed ? .describe : .read
         case .offsetDelete, .deleteShareGroupOffsets: code == .topicAuthorizationFailed ? .read : .delete

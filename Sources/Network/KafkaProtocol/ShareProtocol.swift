@@ -121,21 +121,3 @@ public struct QueueFigures: Hashable, Sendable {
         return fields
     }
 }
-
-extension ListGroupsRequest {
-    /// Asks a broker of dmq what is wrong with the share groups that it coordinates.
-    public static var forQueueProblems: ListGroupsRequest {
-        var request = ListGroupsRequest(typesFilter: ["share"])
-        request.unknownTaggedFields = [QueueProblemQuestionField.make()]
-        return request
-    }
-}
-
-extension ListGroupsResponse {
-    /// The answer to `ListGroupsRequest.forQueueProblems`.
-    public var queueProblems: [(group: String, problem: String)] {
-        groups.compactMap { group in
-            QueueProblemField.text(in: group.unknownTaggedFields).map { (group.groupID, $0) }
-        }
-    }
-}

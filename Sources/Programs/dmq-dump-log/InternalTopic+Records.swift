@@ -15,6 +15,7 @@ import RecordFormat
 //                                  [2+] int64 timestamp of the state, members; flexible from 4 on
 //                        key 3...8, 16: consumer groups, see ConsumerGroupText
 //                        key 10...15: share groups, see ShareGroupText
+//                        key 17, 19...23: streams groups, see StreamsGroupText
 //   __transaction_state  key 0     string transactional ID
 //                        value     int64 producer ID, int16 epoch, int32 timeout, int8 status, partitions,
 //                                  int64 last update, int64 start; flexible from 1 on, with tags 0 int64
@@ -60,6 +61,8 @@ extension InternalTopic {
             return Self.consumerGroupFields(of: record, version)
         case (.consumerOffsets, 10...15), (.shareGroupState, 0...1):
             return Self.shareGroupFields(key: keyBytes, value: record.value, version)
+        case (.consumerOffsets, 17...23):
+            return Self.streamsGroupFields(key: keyBytes, value: record.value, version)
         case (.transactionState, 0):
             guard let id = key.string() else { return nil }
             name = [DumpField("transactionalId", id)]

@@ -43,7 +43,7 @@ extension ClusterHealth.Report {
         facts.addZooKeeper(zooKeeper)
         facts.addServices(
             balance: balance, unreadableSettings: unreadableSettings, mirrors: mirrors,
-            queueProblems: queueProblems)
+            groups: groupProblems)
         return facts
     }
 

@@ -35,7 +35,7 @@ struct ClusterHealth {
         var zooKeeper: String?
         /// A line for each stored setting whose value cannot be read.
         var unreadableSettings: String?
-        var queueProblems: [(group: String, problem: String)] = []
+        var groupProblems = GroupProblems()
         /// Levels by the names of the features.
         var features: [String: Int16] = [:]
         /// Of topics with partitions that have no leader.
@@ -270,8 +270,8 @@ extension ClusterHealth.Report {
             if (error as? ClientError)?.recovery == .retry { unchecked.append("reports of damaged files") }
         }
         let answering = online.filter { !silent.contains($0) }
-        let queues = await source.within(milliseconds: step).queueProblems(at: answering)
-        queueProblems = queues.found
-        if !queues.late.isEmpty { unchecked.append("the queues of \(counted(queues.late.count, "broker"))") }
+        let groups = await source.within(milliseconds: step).groupProblems(at: answering)
+        groupProblems = groups.found
+        if !groups.late.isEmpty { unchecked.append("the groups of \(counted(groups.late.count, "broker"))") }
     }
 }

@@ -4,7 +4,7 @@ import DMQClient
 import RecordFormat
 import SystemIO
 
-/// `dmq group`: shows consumer groups and share groups, and changes their offsets.
+/// `dmq group`: shows consumer, share and streams groups, and changes their offsets.
 enum GroupCommand {
     private enum Action: String, CommandAction {
         case list, describe, delete, redrive
@@ -34,7 +34,7 @@ enum GroupCommand {
         summary: "only this topic, or these partitions of it")
 
     private static let description = CommandDescription(
-        name: "group", summary: "Shows consumer groups and share groups, and changes their offsets.",
+        name: "group", summary: "Shows consumer, share and streams groups, and changes their offsets.",
         options: ClientOptions.all + [ClientOptions.json],
         subcommands: [
             CommandDescription(
@@ -56,6 +56,7 @@ enum GroupCommand {
                         + "dmq_consumer_lag_records counts readable records, so it is lower with "
                         + "transactions or compaction.",
                     "For a share group it shows the waiting, in-flight, delayed and dead records.",
+                    "For a streams group it says why the group is not ready, and --members shows the tasks.",
                 ]),
             CommandDescription(
                 name: "reset-offsets",

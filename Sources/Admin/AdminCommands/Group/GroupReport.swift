@@ -130,6 +130,7 @@ struct GroupReport {
             json.field("protocolType", group.protocolType)
             json.field("assignor", group.assignor)
             json.field("coordinator", group.coordinator)
+            if group.isStreamsGroup { json.field("problem", group.problem) }
             if let epochs = group.epochs {
                 json.field("epoch", epochs.group)
                 json.field("assignmentEpoch", epochs.assignment)
@@ -144,6 +145,7 @@ struct GroupReport {
                         json.array("partitions") { json in
                             for partition in member.partitions ?? [] { json.value("\(partition)") }
                         }
+                        if let tasks = member.tasks { json.object("tasks") { Self.write(tasks, &$0) } }
                         guard let epoch = member.epoch else { return }
                         json.field("epoch", epoch)
                         json.array("target") { json in
@@ -171,6 +173,12 @@ struct GroupReport {
         }
     }
 
+    private static func write(_ tasks: GroupDescription.Tasks, _ json: inout JSONText) {
+        json.field("process", tasks.processID)
+        json.array("active") { json in for name in tasks.active { json.value(name) } }
+        json.array("standby") { json in for name in tasks.standby { json.value(name) } }
+    }
+
     /// The age of the first record after the committed offset; nil if it is unknown.
     private static func age(_ line: Line, _ now: Timestamp) -> Int64? {
         line.lag.flatMap { GroupLag.milliseconds(recordCount: $0, next: line.oldest, now: now) }
@@ -182,9 +190,10 @@ struct GroupReport {
         let count = counted(group.members.count, "member")
         let assignor = group.assignor.isEmpty ? "" : "  assignor \(group.assignor)"
         let epochs = group.epochs.map { "  epoch \($0.group), assigned \($0.assignment)" } ?? ""
-        let kind = group.isShareGroup ? "share group" : "group"
+        let kind = group.isShareGroup ? "share group" : group.isStreamsGroup ? "streams group" : "group"
         let kept = "coordinator \(group.coordinator)" + (lines.isEmpty ? "" : "  lag in offsets")
         try output.line("\(kind) \(group.id)  \(group.state)  \(count)\(assignor)\(epochs)  \(kept)")
+        if let problem = group.problem { try output.line("not ready: \(problem)") }
         if command.flag("members") { return try members(group) }
         if lines.isEmpty { return }
         var table = TextTable(
@@ -210,8 +219,23 @@ struct GroupReport {
         return DurationText.format(nanoseconds: .nanoseconds(milliseconds: milliseconds))
     }
 
+    private func tasks(_ group: GroupDescription) throws {
+        var table = TextTable(
+            columns: [
+                ("member", .left), ("process", .left), ("client", .left), ("host", .left), ("epoch", .right),
+                ("active", .left), ("standby", .left),
+            ])
+        for member in group.members.sorted(by: { $0.id < $1.id }) {
+            guard let tasks = member.tasks, let epoch = member.epoch else { continue }
+            let lists = [tasks.active, tasks.standby].map { $0.isEmpty ? "-" : $0.joined(separator: " ") }
+            table.append([member.id, tasks.processID, member.clientID, member.host, "\(epoch)"] + lists)
+        }
+        try output.write(Array(table.shown.utf8))
+    }
+
     private func members(_ group: GroupDescription) throws {
         if group.members.isEmpty { return }
+        if group.isStreamsGroup { return try tasks(group) }
         let hasEpochs = group.epochs != nil
         var table = TextTable(
             columns: [

@@ -147,7 +147,7 @@ struct MigrationReview {
     private mutating func check(group id: String, type: String, _ survey: KafkaSurvey) {
         let subject = (kind: "group", name: id)
         switch type {
-        case "", "classic": break
+        case "", "classic", "streams": break
         case "consumer":
             guard survey.metadataVersion == MetadataVersion.standard.rawValue else { break }
             add(

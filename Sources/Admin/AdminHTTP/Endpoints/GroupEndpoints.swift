@@ -36,7 +36,7 @@ enum GroupEndpoints {
                 summaryFields + [
                     SchemaField("members", .list(.named("GroupMember"))),
                     SchemaField("offsets", .list(.named("GroupOffset"))),
-                    SchemaField("totalLag", .count, "of all partitions whose lag is known"),
+                    SchemaField("totalLag", .count, "of all partitions whose lag is known"), problemField,
                 ])
         ),
         (
@@ -47,6 +47,7 @@ enum GroupEndpoints {
                 SchemaField(
                     "partitions", .orNull(.list(.named("GroupPartition"))),
                     "what it reads; null where the members divide that themselves"),
+                tasksField,
             ])
         ),
         ("GroupPartition", .object([SchemaField("topic", .text), SchemaField("partition", .count)])),
@@ -65,10 +66,21 @@ enum GroupEndpoints {
     static let summaryFields = [
         SchemaField("groupId", .text),
         SchemaField(
-            "type", .text, "classic, share, or consumer where the coordinator divides the partitions"),
+            "type", .text, "classic, share, streams, or consumer where the coordinator divides the partitions"
+        ),
         SchemaField("protocolType", .text, "consumer; empty where there are offsets only"),
         SchemaField("state", .text, "Stable, Empty, ..."),
     ]
+
+    static let problemField = SchemaField("problem", .orNull(.text), "why a streams group is not ready")
+    static let tasksField = SchemaField(
+        "tasks",
+        .orNull(
+            .object([
+                SchemaField("processId", .text, "the instance of the application"),
+                SchemaField("active", .list(.text), "1_3 is partition 3 of subtopology 1"),
+                SchemaField("standby", .list(.text)),
+            ])), "null except in streams groups")
 
     /// All groups that the caller may describe, by name, and the brokers that have not answered.
     static func findAll(
@@ -135,6 +147,7 @@ enum GroupEndpoints {
             json.field("type", group.type)
             json.field("protocolType", group.protocolType)
             json.field("state", group.state)
+            json.field("problem", group.problem)
             json.array("members") { json in
                 for member in group.members { json.object { write(member, group, &$0) } }
             }
@@ -164,9 +177,19 @@ enum GroupEndpoints {
         json.field("instanceId", member.instanceID)
         json.field("clientId", member.clientID)
         json.field("host", member.host)
+        writeTasks(of: member, &json)
         // The assignment of a classic group is the clients' own business here; see LagEndpoints.
         guard group.epoch != nil else { return json.nullField("partitions") }
         write(member.partitions, "partitions", &json)
+    }
+
+    static func writeTasks(of member: GroupDescription.Member, _ json: inout JSONText) {
+        guard let (processID, assignment) = member.tasks else { return json.nullField("tasks") }
+        json.object("tasks") { json in
+            json.field("processId", processID)
+            json.array("active") { json in for name in assignment.activeTaskNames { json.value(name) } }
+            json.array("standby") { json in for name in assignment.standbyTaskNames { json.value(name) } }
+        }
     }
 
     static func write(_ partitions: [TopicPartition], _ name: String, _ json: inout JSONText) {

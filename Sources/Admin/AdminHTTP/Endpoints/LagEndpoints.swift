@@ -65,6 +65,7 @@ enum LagEndpoints {
             .object(
                 GroupEndpoints.summaryFields + [
                     SchemaField("epoch", .orNull(.integer), "null in classic groups"),
+                    GroupEndpoints.problemField,
                     SchemaField("members", .list(.named("LagMember"))),
                     SchemaField("partitions", .list(.named("PartitionLag"))),
                     SchemaField("totalLag", .count, lagMeaning),
@@ -78,6 +79,7 @@ enum LagEndpoints {
                 SchemaField("partitions", .list(.named("GroupPartition"))),
                 SchemaField(
                     "isReconciling", .boolean, "it does not have all partitions yet that it is to read"),
+                GroupEndpoints.tasksField,
             ])
         ),
         (
@@ -262,6 +264,7 @@ enum LagEndpoints {
             json.field("protocolType", group.protocolType)
             json.field("state", group.state)
             json.field("epoch", group.epoch)
+            json.field("problem", group.problem)
             json.array("members") { json in
                 for member in group.members { json.object { write(member, &$0) } }
             }
@@ -312,6 +315,7 @@ enum LagEndpoints {
         json.field("instanceId", member.instanceID)
         json.field("clientId", member.clientID)
         json.field("host", member.host)
+        GroupEndpoints.writeTasks(of: member, &json)
         GroupEndpoints.write(member.partitions, "partitions", &json)
         json.field("isReconciling", member.target.map { Set($0) != Set(member.partitions) } ?? false)
     }

@@ -9,7 +9,7 @@ import { count, duration, plural, zoneName } from './text.js';
 // Groups of the new protocol (KIP-848) have other states than classic ones.
 const states = {
     Stable: 'good', PreparingRebalance: 'warning', CompletingRebalance: 'warning', Assigning: 'warning',
-    Reconciling: 'warning',
+    Reconciling: 'warning', NotReady: 'warning',
 };
 export const stateTag = (state) => tag(state || 'Unknown', states[state]);
 const protocol = (group) => group.type.toLowerCase() === 'consumer' ? 'consumer (KIP-848)' : group.type.toLowerCase();
@@ -57,6 +57,16 @@ export function groupsPage(view) {
     });
 }
 
+const shortList = (names) => [
+    names.length === 0 && 'none',
+    names.slice(0, 12).map((name, index) => [index > 0 && ', ', data(name)]),
+    names.length > 12 && ` and ${names.length - 12} more`];
+
+const taskColumns = [
+    { name: 'Active tasks', cell: (member) => shortList(member.tasks.active) },
+    { name: 'Standby tasks', isMinor: true, cell: (member) => shortList(member.tasks.standby) },
+];
+
 export function groupPage(view) {
     const [name] = view.parts;
     view.title(name);
@@ -80,7 +90,7 @@ export function groupPage(view) {
                 ['Lag', count(group.totalLag), offline > 0 ? `without ${plural(offline, 'offline partition')}` : 'offsets'],
                 ['Time lag', group.totalLag ? duration(oldest) : 'none', 'oldest unread record'],
             ]),
-            h('ul.notes', standstills(still.map((place) => ({
+            h('ul.notes', group.problem && note('warning', ['The members get no tasks. ', data(group.problem)]), standstills(still.map((place) => ({
                 ...place.standstill, ...place, groupId: name, offset: Math.max(place.offset, place.startOffset),
             })), ({ topic, partition, offset }) => {
                 const skip = async () => {
@@ -109,11 +119,9 @@ export function groupPage(view) {
                 { name: 'Client ID', cell: (member) => [data(member.clientId), h('small', data(member.memberId))] },
                 { name: 'Host', cell: (member) => data(member.host.replace(/^\//, '')) },
                 { name: 'Instance ID', cell: (member) => member.instanceId != null && data(member.instanceId) },
+                ...group.type === 'streams' ? taskColumns : [],
                 { name: 'Partitions', cell: (member) => [
-                    member.partitions.length === 0 && 'none',
-                    member.partitions.slice(0, 12).map((place, index) =>
-                        [index > 0 && ', ', data(`${place.topic}/${place.partition}`)]),
-                    member.partitions.length > 12 && ` and ${member.partitions.length - 12} more`,
+                    shortList(member.partitions.map((place) => `${place.topic}/${place.partition}`)),
                     member.isReconciling && [' ', tag('reconciling', 'warning')]] },
             ], group.members, { label: 'Members', empty: 'No consumer of this group is running.' }));
     });

@@ -11,7 +11,7 @@ export const groupPath = (group) => `#/groups/${encodeURIComponent(group)}`;
 export const topicPath = (topic, tab = '') => `#/topics/${encodeURIComponent(topic)}${tab && '/' + tab}`;
 export const brokerLink = (view, id) => view.may('Describe') ? link(`#/brokers/${id}`, `Broker ${id}`) : `Broker ${id}`;
 
-const isSevere = (one) => one.reason === 'NOT_COMMITTING' || one.reason === 'RECORD_DELETED';
+const isSevere = (one) => ['NOT_COMMITTING', 'NOT_READY', 'RECORD_DELETED'].includes(one.reason);
 
 const recordButton = (one) => h('a.button', { href: recordPath(one.topic, one.partition, one.offset) }, 'Show the record');
 

@@ -144,7 +144,7 @@ struct ConsumerGroupsTool {
 }
 
 extension Admin {
-    /// The groups of consumers, without share groups and those of Kafka Connect.
+    /// The groups of consumers, without share groups, streams groups and those of Kafka Connect.
     /// - Throws: also if one broker does not answer, since the list would be incomplete.
     func consumerGroups() async throws -> [GroupListing] {
         let answers = try await listGroups()

@@ -1,5 +1,5 @@
 internal import Base
-internal import KafkaProtocol
+public import KafkaProtocol
 internal import NodeLinks
 public import RecordFormat
 
@@ -8,7 +8,7 @@ public struct GroupListing: Hashable, Sendable {
     public let id: String
     /// `Stable`, `Empty`, ...; empty if the broker is too old to send it, like the type.
     public let state: String
-    /// `classic`, `consumer` or `share`.
+    /// `classic`, `consumer`, `share` or `streams`.
     public let type: String
     /// `consumer` for groups of consumers; empty for groups that only store offsets.
     public let protocolType: String
@@ -31,6 +31,8 @@ public struct GroupDescription: Sendable {
         public var epoch: Int32?
         /// The partitions that it will have after the rebalance; nil in classic groups.
         public var target: [TopicPartition]?
+        /// Nil unless the group is a streams group.
+        public var tasks: Tasks?
     }
 
     /// The epochs of a consumer-protocol group (KIP-848).
@@ -51,6 +53,8 @@ public struct GroupDescription: Sendable {
     public let coordinator: Int32
     /// Nil for a classic group.
     public var epochs: Epochs?
+    /// Why a streams group is in the state `NotReady`. Only brokers of dmq tell that.
+    public var problem: String?
 }
 
 /// A committed offset.
@@ -159,7 +163,8 @@ extension Admin {
         guard classic.state == Self.deadState else { return classic }
         do {
             if let group = try await describeConsumerGroup(id, node) { return group }
-            return try await describeShareGroup(id, node) ?? classic
+            if let group = try await describeShareGroup(id, node) { return group }
+            return try await describeStreamsGroup(id, node) ?? classic
         } catch .link(.unsupportedAPI) {
             return classic
         }
@@ -175,7 +180,7 @@ extension Admin {
             of: id, ConsumerGroupDescribeRequest(groupIDs: [id]),
             code: { response in
                 let code = response.groups.first?.errorCode ?? .unknownServerError
-                return code == .groupIDNotFound ? .none : code
+                return code == .groupIDNotFound || code == .unsupportedVersion ? .none : code
             },
             { response, _ in
                 guard let group = response.groups.first, group.errorCode == .none else { return nil }
@@ -204,6 +209,31 @@ extension Admin {
                     assignor: group?.protocolData ?? "",
                     members: (group?.members ?? []).map { GroupDescription.Member($0) }, coordinator: node)
             })
+    }
+
+    /// What is wrong with the groups of the brokers, and which brokers did not answer in time.
+    @_spi(Commands)
+    public func groupProblems(at brokers: [Int32]) async -> (found: GroupProblems, late: [Int32]) {
+        let answers = await askEach(brokers) { (admin, broker) throws(ClientError) in
+            try await admin.listTroubledGroups(at: broker)
+        }
+        var (found, late) = (GroupProblems(), [Int32]())
+        for (broker, answer) in answers {
+            switch answer {
+            case .success(let (list, described)): found.add(list, described?.groups ?? [])
+            case .failure(let error): if error.recovery == .retry { late.append(broker) }
+            }
+        }
+        return (found, late)
+    }
+
+    private func listTroubledGroups(
+        at broker: Int32
+    ) async throws(ClientError) -> (ListGroupsResponse, StreamsGroupDescribeResponse?) {
+        let list = try await ask(GroupProblems.request, to: .node(broker), versions: 5...5) { list, _ in list
+        }
+        guard let question = list.readinessQuestion else { return (list, nil) }
+        return (list, try? await ask(question, to: .node(broker)) { response, _ in response })
     }
 
     /// Deletes a group without members, and its committed offsets.

@@ -107,23 +107,6 @@ extension Admin {
             })
     }
 
-    /// What is wrong with the share groups of the brokers, and which brokers did not answer in time.
-    @_spi(Commands)
-    public func queueProblems(at brokers: [Int32]) async -> (
-        found: [(group: String, problem: String)], late: [Int32]
-    ) {
-        let answers = await askEach(brokers) { (admin, broker) throws(ClientError) in
-            try await admin.ask(ListGroupsRequest.forQueueProblems, to: .node(broker), versions: 5...5) {
-                response, _ in response
-            }
-        }
-        var late: [Int32] = []
-        for case (let broker, .failure(let error)) in answers where error.recovery == .retry {
-            late.append(broker)
-        }
-        return (answers.flatMap { (try? $0.answer.get())?.queueProblems ?? [] }, late)
-    }
-
     /// Deletes all that a share group without members has stored about a topic.
     public func deleteShareGroupOffsets(of group: String, topic: String) async throws(ClientError) {
         let result: Result<Void, ClientError> = try await askCoordinator(
