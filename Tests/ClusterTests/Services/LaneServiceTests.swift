@@ -9,12 +9,12 @@ import Transport
 @testable import Broker
 
 /// A service that the broker does not know: counts seconds, and tells the count to clients. It borrows an API
-/// that nodes do not serve.
+/// of the queues, which the test leaves out.
 private final class SecondCounter: LaneService {
     static let apis = [
-        ServedAPI(0...0, .everyone) { (_: StreamsGroupDescribeRequest, context) in
+        ServedAPI(1...1, .everyone) { (_: ShareGroupDescribeRequest, context) in
             let seconds = context.broker.service(SecondCounter.self).seconds
-            context.respond(StreamsGroupDescribeResponse(groups: [.init(errorMessage: "\(seconds)")]))
+            context.respond(ShareGroupDescribeResponse(groups: [.init(errorMessage: "\(seconds)")]))
         }
     ]
 
@@ -35,7 +35,7 @@ private final class SecondCounter: LaneService {
 
 @Suite("A service that is added to the list of the assembly")
 struct LaneServiceTests {
-    private let services = NodeAssembly.services + [SecondCounter.self]
+    private let services = NodeAssembly.services.filter { $0 != QueueService.self } + [SecondCounter.self]
 
     @Test("it serves its API and has its timer on a node with threads and sockets")
     func onNode() throws {
@@ -61,7 +61,7 @@ struct LaneServiceTests {
         let socket = try Socket.connect(port: node.listeners[0].address.port)
         var writer = MessageWriter()
         try writer.writeRequest(
-            StreamsGroupDescribeRequest(), version: 0, correlationID: 1, clientID: "test")
+            ShareGroupDescribeRequest(), version: 1, correlationID: 1, clientID: "test")
         try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
         let buffer = IOBuffer(byteCount: 256)
         var count = 0
@@ -71,8 +71,8 @@ struct LaneServiceTests {
             count += more
         }
         let frame = buffer.bytes.extracting(4..<count)
-        let header = try ResponseHeader(parsing: frame, apiKey: .streamsGroupDescribe, version: 0)
-        return try StreamsGroupDescribeResponse(decoding: frame, version: 0, from: header.bodyPosition)
+        let header = try ResponseHeader(parsing: frame, apiKey: .shareGroupDescribe, version: 1)
+        return try ShareGroupDescribeResponse(decoding: frame, version: 1, from: header.bodyPosition)
             .groups.first?.errorMessage
     }
 
@@ -85,7 +85,7 @@ struct LaneServiceTests {
             simulation.schedule(after: milliseconds * 1_000_000) {
                 let client = simulation.clients[0]
                 client.process.run {
-                    client.ask(StreamsGroupDescribeRequest(), 0...0, of: 1) { answer in
+                    client.ask(ShareGroupDescribeRequest(), 1...1, of: 1) { answer in
                         answers.append(answer?.body.groups.first?.errorMessage.flatMap { Int($0) } ?? -1)
                     }
                 }

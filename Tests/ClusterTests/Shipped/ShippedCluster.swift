@@ -12,7 +12,7 @@ import SimulationKit
 /// The usual clients and checks have their own topics. Actions that change what a topic is, or that give
 /// records up, are done to the topic of `TaskLedger`, which has the drawn features too.
 final class ShippedCluster {
-    enum Feature: CaseIterable { case transactions, compaction, queues, tiering, mirror, schemas }
+    enum Feature: CaseIterable { case transactions, compaction, queues, tiering, mirror, schemas, streams }
 
     enum Action: CaseIterable {
         case addPartitions, recreateTopic, trimTopic, changeSettings, reassign, drainBroker, replaceBroker
@@ -58,11 +58,12 @@ final class ShippedCluster {
         "share.coordinator.snapshot.update.records.per.snapshot": "20", "default.replication.factor": "3",
     ]
 
-    /// - Parameter mayHaveSchemas: false replays a seed that has found a fault without them.
-    init(seed: UInt64, mayHaveSchemas: Bool = true) throws {
+    /// - Parameter hasLaterFeatures: false replays a seed that has found a fault without schemas and streams.
+    init(seed: UInt64, hasLaterFeatures: Bool = true) throws {
         var random = SeededGenerator(seed: seed ^ 0x5419)
         let features = Feature.allCases.filter {
-            if $0 == .schemas { return mayHaveSchemas && seed % 4 >= 2 }
+            if $0 == .schemas { return hasLaterFeatures && seed % 4 >= 2 }
+            if $0 == .streams { return hasLaterFeatures && seed % 3 == 1 }
             return random.chance($0 == .queues ? 4 : $0 == .mirror ? 2 : 3, in: 6)
         }
         var faults = Self.faults.filter { _ in random.chance(1, in: 2) }
@@ -88,13 +89,16 @@ final class ShippedCluster {
         simulation.settingChanges.merge(Self.intervals) { $1 }
         for name in Self.defaultSettings { simulation.settingChanges.updateValue(nil, forKey: name) }
         simulation.operate = { [unowned self] in try operate() }
+        let application =
+            features.contains(.streams) ? StreamsApplication(simulation, alsoReading: site.topic) : nil
         simulation.makeMoreClients = { [unowned simulation, schemas] in
-            let writers = try schemas.map { [try SchemaWriter(160, simulation, $0)] } ?? []
-            guard features.contains(.queues) else { return writers }
+            var others: [SimulatedClient] = try application?.makeMembers() ?? []
+            if let schemas { others.append(try SchemaWriter(160, simulation, schemas)) }
+            guard features.contains(.queues) else { return others }
             let history = QueueHistory(simulation)
             let owner: SimulatedClient = try QueueOwner(140, simulation, history)
             let workers: [SimulatedClient] = try [141, 142].map { try QueueWorker($0, simulation, history) }
-            return [owner] + workers + writers
+            return [owner] + workers + others
         }
     }
 
@@ -117,7 +121,7 @@ final class ShippedCluster {
     }
 
     private func operate() throws {
-        for client in simulation.clients where !(client is GroupMember) {
+        for client in simulation.clients where !(client is GroupMember || client is StreamsThread) {
             client.slowness = client is QueueWorker ? 3 : 10
         }
         try ledger.begin(at: site)

@@ -10,7 +10,7 @@ struct ShippedSimulationTests {
     /// of a trimmed and compacted log that never caught up.
     @Test("Seeds that have found faults", arguments: [126, 155, 185, 41656] as [UInt64])
     func knownSeeds(_ seed: UInt64) throws {
-        #expect(try ShippedCluster(seed: seed, mayHaveSchemas: false).run() == nil)
+        #expect(try ShippedCluster(seed: seed, hasLaterFeatures: false).run() == nil)
     }
 
     @Test("All features keep their promises beside faults and an operator")
