@@ -9,6 +9,7 @@ from mirror_sites import Site, mirrored
 from queue_commands import SMALL, Queue
 from queue_jobs import Jobs
 from rest_client import Rest, basic
+from scripts.streams_members import StreamsMember, counting
 from scripts.waiting import eventually
 
 
@@ -79,6 +80,16 @@ def test_dead_letters_are_sent_back_and_a_queue_gets_another_setting(system):
     system.script("console_queues.py", site.address)
     assert jobs.finish(2) == ["a", "b"]
     assert jobs.describe()["settings"]["dmq.share.retry.backoff.ms"] == "60000"
+
+
+@pytest.mark.seconds(5)
+def test_streams_groups_show_their_tasks_or_why_they_have_none(system):
+    sessions = {f"group.streams.{bound}session.timeout.ms": 600_000 for bound in ("", "max.")}
+    site = Site(system, {**sessions, "group.streams.initial.rebalance.delay.ms": 0})
+    site.create()
+    eventually(StreamsMember(site.address, counting("t")).run)
+    StreamsMember(site.address, counting("absent"), group="waiting").run()
+    system.script("console_streams.py", site.address)
 
 
 @pytest.mark.seconds(5)

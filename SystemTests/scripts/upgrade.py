@@ -8,7 +8,8 @@ Each state of the cluster also creates a topic and writes to it. In the end no a
 there twice.
 
 After `dmq cluster features --set metadata.version` a node of the earlier release must not join, if that does not support
-the version.
+the version. If the earlier release has no streams groups, they must be refused until `streams.version` is switched on, so that
+nothing is stored that it cannot read.
 """
 
 import argparse
@@ -26,6 +27,9 @@ import groups
 import kill
 import transactions
 from brokers import Cluster, wait_for
+
+sys.path.append(os.path.dirname(sys.path[0]))
+from scripts.streams_members import UNSUPPORTED_VERSION, StreamsMember, counting
 
 NUMBERS = "kills"
 SETTINGS = groups.SETTINGS + transactions.SETTINGS[1:]
@@ -83,6 +87,21 @@ class Upgrade:
             self.use_topic(f"{name}-{number}")
             time.sleep(self.options.seconds)
 
+    def expect_no_streams_groups(self):
+        assert self.feature("streams.version")["level"] == 0, "the upgrade has switched streams groups on"
+        for broker in self.cluster.brokers:
+            answer = StreamsMember(broker.bootstrap, counting(NUMBERS)).beat()
+            assert answer.code == UNSUPPORTED_VERSION, answer
+        assert "streams" not in self.dmq("group", "list").stdout
+
+    def use_streams_groups(self):
+        done = self.dmq("cluster", "features", "--set", "streams.version=1")
+        assert done.returncode == 0, done.stdout + done.stderr
+        member = StreamsMember(self.cluster.brokers[0].bootstrap, counting(NUMBERS))
+        wait_for("the feature", lambda: member.beat().code == 0)
+        wait_for("tasks", member.run)
+        member.leave()
+
     def finalize(self):
         """Uses the newest metadata version. Then the earlier release may not write to the data any more."""
         newest = self.newest_version()
@@ -106,8 +125,11 @@ class Upgrade:
 
     def newest_version(self):
         """The newest metadata version that all nodes support."""
+        return self.feature("metadata.version")["newest"]
+
+    def feature(self, name):
         lines = self.dmq("cluster", "features", "--json").stdout.splitlines()
-        return next(one["newest"] for one in map(json.loads, lines) if one["name"] == "metadata.version")
+        return next((one for one in map(json.loads, lines) if one["name"] == name), {"level": 0})
 
 
 def run(options):
@@ -119,6 +141,7 @@ def run(options):
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
     client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
     upgrade.earlier_newest = upgrade.newest_version()
+    has_streams_groups = upgrade.feature("streams.version")["level"] > 0
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)
     load.start()
     group = groups.Session(options, cluster.bootstrap, ["kafka-python", "confluent"])
@@ -126,9 +149,12 @@ def run(options):
     try:
         upgrade.use_topic("before")
         upgrade.roll(options.program, "upgrade")
+        if not has_streams_groups:
+            upgrade.expect_no_streams_groups()
         upgrade.roll(options.earlier, "rollback")
         upgrade.roll(options.program, "upgrade-again")
         upgrade.finalize()
+        upgrade.use_streams_groups()
         load.ending.set()
         load.join(kill.PATIENCE_SECONDS)
         assert not load.is_alive(), "the producer does not end"

@@ -1,0 +1,129 @@
+"""A member of a streams group (KIP-1071). Only Kafka's Java library has one."""
+
+from dataclasses import dataclass
+from struct import pack, unpack
+
+from kafka_listener import Reader, varint
+from scripts.frames import request, text_field
+from scripts.waiting import wait_for
+
+OFFSET_COMMIT, FIND_COORDINATOR, HEARTBEAT = 8, 10, 88
+COORDINATOR_ERRORS = (14, 15, 16)
+UNSUPPORTED_VERSION = 35
+NULL = NO_TAGS = b"\0"
+NULL_STRUCTURE = b"\xff"
+
+
+def text(value):
+    return varint(len(value.encode()) + 1) + value.encode()
+
+
+def array(items):
+    items = list(items)
+    return varint(len(items) + 1) + b"".join(items)
+
+
+def internal(name, partitions=0, settings=None):
+    """A topic that the broker creates, with the default number of replicas."""
+    pairs = array(text(key) + text(value) + NO_TAGS for key, value in (settings or {}).items())
+    return text(name) + pack(">ih", partitions, 0) + pairs + NO_TAGS
+
+
+def subtopology(name, sources=(), *, patterns=(), changelogs=(), sinks=(), repartitioned=(), joined=()):
+    """`joined` has the positions of the sources that need equal numbers of partitions."""
+    group = array(pack(">h", index) for index in joined) + 2 * array([]) + NO_TAGS
+    lists = [map(text, sources), map(text, patterns), changelogs, map(text, sinks), repartitioned]
+    return text(name) + b"".join(map(array, lists)) + array([group] if joined else []) + NO_TAGS
+
+
+def counting(*sources):
+    """A topology that repartitions its inputs, and keeps state."""
+    changelog = internal("app-changelog", settings={"cleanup.policy": "compact"})
+    return [
+        subtopology("0", sources, sinks=["app-repartition"]),
+        subtopology("1", changelogs=[changelog], repartitioned=[internal("app-repartition")]),
+    ]
+
+
+@dataclass
+class Answer:
+    code: int
+    message: str
+    # The texts by their codes.
+    status: dict[int, str]
+
+
+def _read_text(reader):
+    return reader.take(reader.length()).decode()
+
+
+class StreamsMember:
+    """Is a process of its own, and takes and closes tasks at once."""
+
+    def __init__(self, bootstrap, topology, name="one", group="app"):
+        self.bootstrap, self.topology, self.name, self.group = bootstrap, topology, name, group
+        self.coordinator = bootstrap
+        self.epoch = 0
+        # Active, standby and warm-up tasks: their names, and their lists as they were received.
+        self.tasks = [[], [], []]
+        self._lists = 3 * [array([])]
+
+    def beat(self):
+        return wait_for("the coordinator", self._try_heartbeat)
+
+    def run(self):
+        """Sends a heartbeat that must succeed, and returns the active tasks."""
+        answer = self.beat()
+        assert answer.code == 0, answer
+        return self.tasks[0]
+
+    def leave(self):
+        self.epoch = -1
+        self.run()
+
+    def commit(self, topic, offset):
+        """Returns the error code for partition 0."""
+        partition = pack(">iqi", 0, offset, -1) + text("") + NO_TAGS
+        member = text(self.group) + pack(">i", self.epoch) + text(self.name) + NULL
+        reader = self._ask(OFFSET_COMMIT, 9, member + array([text(topic) + array([partition]) + NO_TAGS]))
+        return int.from_bytes(reader.data[-5:-3])
+
+    def _ask(self, key, version, body):
+        """Returns a reader behind the throttle time."""
+        return Reader(request(self.coordinator, key, version, NO_TAGS + body + NO_TAGS), 5)
+
+    def _find_coordinator(self):
+        found = request(self.bootstrap, FIND_COORDINATOR, 0, text_field(self.group))
+        if found[:2] == bytes(2):
+            self.coordinator = f"{found[8:-4].decode()}:{int.from_bytes(found[-4:])}"
+
+    def _try_heartbeat(self):
+        body = text(self.group) + text(self.name) + pack(">ii", self.epoch, 0) + 2 * NULL
+        if self.epoch == 0:
+            body += pack(">i?i", 300_000, True, 0) + array(self.topology) + NO_TAGS
+        else:
+            body += pack(">i", -1) + NULL_STRUCTURE
+        body += b"".join(self._lists) + text(f"process-{self.name}") + NULL_STRUCTURE + 3 * NULL + b"\0"
+        reader = self._ask(HEARTBEAT, 0, body)
+        answer = Answer(int.from_bytes(reader.take(2)), _read_text(reader), {})
+        if answer.code in COORDINATOR_ERRORS:
+            return self._find_coordinator()
+        if answer.code == 0:
+            _read_text(reader)
+            self.epoch = unpack(">iiii", reader.take(16))[0]
+            for _ in range(reader.length()):
+                code = reader.take(1)[0]
+                answer.status[code] = _read_text(reader)
+                reader.skip_tags()
+            for role in range(3):
+                self._read_tasks(role, reader)
+        return answer
+
+    def _read_tasks(self, role, reader):
+        start, names = reader.position, []
+        for _ in range(reader.length()):
+            part = _read_text(reader)
+            names += [f"{part}_{int.from_bytes(reader.take(4))}" for _ in range(reader.length())]
+            reader.skip_tags()
+        if (received := reader.data[start : reader.position]) != NULL:
+            self.tasks[role], self._lists[role] = sorted(names), received
