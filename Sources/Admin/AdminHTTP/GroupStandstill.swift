@@ -51,7 +51,9 @@ enum GroupStandstill: String, CaseIterable {
     }
 
     /// Lost records come first, and groups that may only be out of use last.
-    static let worstFirst: [Self] = [.recordDeleted, .notReady, .notCommitting, .rebalancing, .notAssigned, .noMember]
+    static let worstFirst: [Self] = [
+        .recordDeleted, .notReady, .notCommitting, .rebalancing, .notAssigned, .noMember,
+    ]
 
     /// One sentence for all groups that are stalled for this reason.
     func summary(groups: [String], partitionCount: Int) -> String {

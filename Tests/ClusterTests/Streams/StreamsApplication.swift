@@ -37,7 +37,7 @@ final class StreamsApplication {
     }
 
     func makeMembers() throws -> [SimulatedClient] {
-        try zip(170 as Int32...173, ["a", "a", "b", "c"]).map {
+        try zip(Int32(170)...173, ["a", "a", "b", "c"]).map {
             try StreamsThread($0, processID: $1, simulation, self)
         }
     }
