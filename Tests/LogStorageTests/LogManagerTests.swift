@@ -186,6 +186,23 @@ struct LogManagerTests {
         #expect(refusal(other, node.disk.mount()).contains("belongs to cluster"))
     }
 
+    @Test("the files of deleted segments go after their delay, without another check of retention")
+    func dueSegments() throws {
+        let node = try Node(directories: ["/one"])
+        var settings = LogFixture.smallSegments()
+        (settings.retentionByteCount, settings.fileDeleteDelayMilliseconds) = (1, 1_000)
+        let log = try node.manager.create(partition(0), settings: settings)
+        while log.segments.count < 3 { try node.append(10, to: log) }
+        log.advanceHighWatermark(to: log.logEndOffset)
+        #expect(node.manager.maintain() > 0)
+        for remains in [true, false] {
+            node.manager.collectDueFiles(.atOnce) { node.manager.removeDueFiles { $1() } }
+            let names = try node.fileSystem.contents(ofDirectory: log.path).map(\.name)
+            #expect(names.contains { $0.hasSuffix(".log.deleted") } == remains)
+            node.clock.advance(milliseconds: 1_000)
+        }
+    }
+
     @Test("a deleted log is gone at once, its files after the delay")
     func deletion() throws {
         let node = try Node(directories: ["/one"])

@@ -15,6 +15,8 @@ public final class LogManager: RecoveryPointKeeper {
     private(set) var flushedLogs = PartitionTable<PartitionLog>()
     /// Collected for `removeDueFiles`. If the lane ends first, the next start removes the files.
     private var dueRemovals: [FileRemoval] = []
+    /// When the files of deleted segments are due, so that `collectDueFiles` need not pass all logs.
+    var segmentDeadlines: [(partition: TopicPartition, milliseconds: UInt64)] = []
     /// Logs that are being moved to another log directory; see LogManager+Moving.swift.
     var moves: [TopicPartition: LogMove] = [:]
     /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
@@ -281,7 +283,23 @@ public final class LogManager: RecoveryPointKeeper {
         return deleted
     }
 
-    /// Removes the files of deleted logs, and those of deleted segments that `maintain` has found due.
+    /// Finds the files whose `file.delete.delay.ms` has passed, between two checks of retention.
+    /// - Parameter then: is called only if there are any, and should call `removeDueFiles`.
+    public func collectDueFiles(_ slicer: Slicer, then: @escaping () -> Void) {
+        let now = lane.monotonicMilliseconds
+        var due = segmentDeadlines.filter { $0.milliseconds <= now }
+        guard !due.isEmpty || deletions.hasDue(at: now) else { return }
+        segmentDeadlines.removeAll { $0.milliseconds <= now }
+        let step = { [self] () -> Int? in
+            guard let partition = due.popLast()?.partition else { return nil }
+            guard let log = logs[partition], log.directory.failure == nil else { return 1 }
+            dueRemovals += log.takeDeletedFiles()
+            return Slicer.fileCost
+        }
+        slicer.run(step, then: then)
+    }
+
+    /// Removes the files of deleted logs, and those of deleted segments that were found due.
     /// - Parameter removing: receives a job that removes files from one log directory. The job is slow and
     ///   may run on another thread.
     public func removeDueFiles(_ removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void) {

@@ -99,6 +99,8 @@ final class LogDeletions {
         (entries, entryCounts) = ([], [:])
     }
 
+    func hasDue(at milliseconds: UInt64) -> Bool { renamed.contains { $0.dueMilliseconds <= milliseconds } }
+
     /// Returns the directories whose delay has passed, and forgets them.
     func takeDue(at milliseconds: UInt64) -> [Renamed] {
         defer { renamed.removeAll { $0.dueMilliseconds <= milliseconds } }
