@@ -240,3 +240,16 @@ def test_a_safeguard_without_effect_stops_a_new_node_and_fails_the_health_of_ano
     node.variables = usual + UNMET[words]
     for output in (refusal, node.health()):
         assert words in output and "hush" not in output
+
+
+def test_a_named_directory_may_have_the_file_of_a_script_but_none_of_a_node(system):
+    data = system.new_path("data")
+    data.mkdir()
+    (data / "id-of-cluster").write_text("kept")
+    for name in ("dmq-journal-0", "meta.properties.bak", "replication-offset-checkpoint", f"{0:020}.log"):
+        (data / name).touch()
+        refused = system.run(system.dmq, "server", "--data-dir", data, "--listen", "127.0.0.1:0", seconds=30)
+        assert refused.status == 1 and name in refused.output
+        (data / name).unlink()
+    assert system.broker(data=data).stop() == 0
+    assert (data / "id-of-cluster").read_text() == "kept"

@@ -69,7 +69,7 @@ struct DataPlaces {
     }
 
     /// The image's default directory is its working directory too. Start scripts leave files there, such as
-    /// `zookeeper.properties`, beside which no log directory may be formatted.
+    /// `zookeeper.properties`, and folders, beside which no log directory may be formatted.
     private func unclutteredPlace() -> String {
         let name = SettingValues().logDirectoryPaths[0]
         let all =

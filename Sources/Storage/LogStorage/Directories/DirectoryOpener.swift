@@ -100,12 +100,14 @@ struct DirectoryOpener {
         throw .refused(.unrelatedFiles(path: path, example: example))
     }
 
-    /// A name in the directory, if that has no `meta.properties` and is not empty.
+    /// A name in the directory, if that has no `meta.properties`, but a folder or the remains of a node.
+    /// Other plain files, such as those of a start script, are never touched.
     private func unrelatedName() throws(Failure) -> String? {
         let names: [String]
         do throws(IOError) {
             guard try fileSystem.attributes(of: path) != nil else { return nil }
-            names = try fileSystem.contents(ofDirectory: path).map(\.name)
+            names = try fileSystem.contents(ofDirectory: path)
+                .filter { $0.kind != .regular || Self.isOfNode($0.name) }.map(\.name)
         } catch {
             throw .disk("\(error)")
         }
@@ -117,6 +119,16 @@ struct DirectoryOpener {
             String($0.dropFirst(path.count + 1).prefix { $0 != "/" })
         }
         return names.filter { !$0.hasPrefix(".") && !harmless.contains($0) && !inner.contains($0) }.min()
+    }
+
+    /// Whether dmq or Kafka writes a file of this name, also with a suffix such as `.tmp` or `.bak`.
+    private static func isOfNode(_ name: String) -> Bool {
+        let names = [
+            LogLayout.metaProperties, LogLayout.recoveryPointCheckpoint, LogLayout.logStartOffsetCheckpoint,
+            LogLayout.highWatermarkCheckpoint, LogLayout.cleanerOffsetCheckpoint, LogLayout.partitionMetadata,
+            "bootstrap.checkpoint",
+        ]
+        return names.contains { name.hasPrefix($0) } || LogLayout.holdsRecords(name)
     }
 
     private func readMarker(_ path: String) throws(StateFileError) -> CleanShutdownMarker? {
