@@ -54,7 +54,7 @@ public final class NodeLink: RPCChannelDelegate {
     private var hasLoggedRefusal = false
     /// A response has shown that the node accepts this link's security protocol.
     private var hasServed = false
-    /// Called when the connection is lost, and when an attempt fails.
+    /// Called when the connection is lost, and when an attempt fails and no other address is tried.
     public var lost: (LinkError) -> Void = { _ in }
     /// Called when the connection is ready for requests.
     public var opened: () -> Void = {}
@@ -432,6 +432,7 @@ public final class NodeLink: RPCChannelDelegate {
         for exchange in open {
             finish(exchange) { $0.fail(.disconnected(node: self.name, api: $0.api, reason: reason)) }
         }
+        if wasOpening && state == .idle && !waiting.isEmpty { return self.open() }
         lost(refusal ?? .unreachable(attempts: ["\(name): \(reason)"]))
         if state == .idle && !waiting.isEmpty { self.open() }
     }
