@@ -259,7 +259,7 @@ let layers: [[Target]] = [
             "KafkaTools",
             [
                 "AdminCommands", "Base", "ClusterRules", "ClusterTools", "DMQClient", "KafkaProtocol",
-                "Names", "RecordFormat", "Security", "SystemIO", "TextFormats",
+                "Names", "RecordFormat", "Security", "SystemIO", "TextFormats", "WebClient",
             ]),
         library(
             "AdminHTTP",

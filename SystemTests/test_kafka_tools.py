@@ -330,3 +330,26 @@ def test_a_group_does_not_commit_past_a_damaged_batch(system, place):
         assert kafka(read).split() == values[:place]
         del relay.respond
         assert kafka(f"{read} --max-messages {3 - place}").split() == values[place:]
+
+
+def test_a_name_whose_first_address_refuses_causes_no_complaint(system):
+    port = system.broker().address.split(":")[1]
+    hosts = system.new_path("hosts")
+    hosts.write_text("::1 localhost\n127.0.0.1 localhost\n")
+    mount = 'mount --bind "$0" /etc/hosts && exec "$@"'
+    private = ["unshare", "--map-root-user", "--mount", "sh", "-c", mount, hosts, system.dmq]
+    if system.run(*private[:-1], "true").status:
+        pytest.skip("this machine permits no private mounts")
+    for command in ("topic list -b", "kafka-topics --list --bootstrap-server"):
+        listed = system.run(*private, *command.split(), f"localhost:{port}")
+        assert listed.status == 0 and "refused" not in listed.output
+
+
+def test_cub_waits_for_the_answer_of_a_web_service(system):
+    host, port = system.broker().address.split(":")
+    assert system.run(system.dmq, "cub", "sr-ready", host, port, 60).status == 0
+    other = system.run(system.dmq, "cub", "ksql-server-ready", host, port, 0)
+    assert other.status == 1 and "/info" in other.output
+    assert system.run(system.dmq, "ub", "sr-ready", host, free_port(), 0).status == 1
+    assert system.run(system.dmq, "cub", "sr-ready", host).status == 2
+    assert system.run(system.dmq, "cub", "zk-ready", f"{host}:{port}", 60).status == 0

@@ -150,7 +150,7 @@ let moduleRules: [ModuleRule] = [
         "KafkaTools", level: 8,
         [
             "AdminCommands", "Base", "ClusterRules", "ClusterTools", "DMQClient", "KafkaProtocol", "Names",
-            "RecordFormat", "Security", "SystemIO", "TextFormats",
+            "RecordFormat", "Security", "SystemIO", "TextFormats", "WebClient",
         ]),
     ModuleRule(
         "dmq", level: 9,
