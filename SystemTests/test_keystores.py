@@ -79,6 +79,32 @@ def test_a_wrong_setting_is_named(system, kind, key, value, reason):
     assert checked.status > 0 and reason in checked.output
 
 
+def test_a_truststore_needs_its_password_only_for_encrypted_certificates_that_are_used(system):
+    listeners = {"listeners": "SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0"}
+    settings = node("p12") | listeners | {"inter.broker.listener.name": "PLAINTEXT"}
+    del settings["ssl.truststore.password"]
+    broker = system.broker(settings)
+    plain = system.new_path("plain.p12")
+    export = ["openssl", "pkcs12", "-export", "-nokeys", "-certpbe", "NONE", "-passout", "pass:unknown"]
+    assert system.run(*export, "-in", STORES / "root.pem", "-out", plain).status == 0
+    assert list_topics(system, broker, {"ssl.truststore.location": plain}).status == 0
+    for refused in (
+        list_topics(system, broker, {"ssl.truststore.location": STORES / "trust.p12"}),
+        check(system, settings | {"ssl.client.auth": "requested"}),
+    ):
+        assert refused.status > 0 and "set ssl.truststore.password" in refused.output
+
+
+@pytest.mark.parametrize("weakness", ["-newkey rsa:512", "-newkey rsa:2048 -sha1"])
+def test_the_refusal_of_an_old_certificate_names_the_remedy(system, weakness):
+    authority, old = system.new_path("ca.pem"), system.new_path("old.pem")
+    for file, options in ((authority, []), (old, [*weakness.split(), "-CA", authority])):
+        request = ["openssl", "req", "-x509", "-noenc", "-subj", f"/CN={file.stem}"]
+        assert system.run(*request, "-keyout", file, "-out", file, *options).status == 0
+    checked = check(system, {"listeners": "SSL://127.0.0.1:0", "ssl.keystore.location": old})
+    assert checked.status > 0 and "signed with SHA-256" in checked.output
+
+
 def test_a_damaged_store_is_refused(system):
     whole, file = (STORES / "trust.jks").read_bytes(), system.new_path("damaged.jks")
     no_certificate = whole[:-20].replace(b"\x30\x82", b"\x31\x82", 2)

@@ -55,7 +55,7 @@ public struct SecurityProperties: Sendable {
             properties[name] = .init(name: name, text: text)
         }
         do throws(TLSConfigurationError) {
-            return TLSKeys(try TLSContext.client(try TLSProperties(properties).configuration()))
+            return TLSKeys(try TLSProperties(properties).configuration().context(isServer: false))
         } catch {
             throw .tls(error)
         }

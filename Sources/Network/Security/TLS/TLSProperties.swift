@@ -46,12 +46,14 @@ public struct TLSProperties: Sendable, Equatable {
     public init(_ values: [String: Value]) { self.values = values }
 
     /// Reads all files.
+    /// - Parameter checksPeers: false for a listener that asks for no certificates, and so needs no password
+    ///   for its truststore.
     /// - Throws: the first setting that cannot be used, with the reason.
-    public func configuration() throws(TLSConfigurationError) -> TLSConfiguration {
+    public func configuration(checksPeers: Bool = true) throws(TLSConfigurationError) -> TLSConfiguration {
         var result = TLSConfiguration()
         result.keystore = try keystore()
         result.keyPassword = text("ssl.key.password")
-        result.truststore = try truststore()
+        result.truststore = try Self.opened(truststore(), isNeeded: checksPeers)
         result.versions = try versions()
         result.cipherSuites = words("ssl.cipher.suites", separators: [",", ":"])
         let check = values["ssl.endpoint.identification.algorithm"]?.text.lowercased() ?? "https"
@@ -103,6 +105,21 @@ public struct TLSProperties: Sendable, Equatable {
         // librdkafka looks for the system's CAs itself then.
         if text("ssl.ca.location") == "probe" { return nil }
         return try file("ssl.ca.location").map { .pem($0, key: nil) }
+    }
+
+    /// Replaces a PKCS#12 truststore whose password is missing by the certificates that need none.
+    static func opened(_ store: TLSStore?, isNeeded: Bool = true) throws(TLSConfigurationError) -> TLSStore? {
+        guard case .pkcs12(let source, let password) = store, password.isEmpty,
+            (try? store?.trustedPEM()) == nil, let text = OpenTruststore.certificates(in: source.bytes)
+        else { return store }
+        if !text.isEmpty {
+            return .pem(TLSSource(setting: source.setting, path: source.path, bytes: text), key: nil)
+        }
+        guard isNeeded else { return nil }
+        throw TLSConfigurationError(
+            setting: source.setting,
+            reason: "\(source.path ?? "the store") has no certificate that can be read without a password; "
+                + "set ssl.truststore.password")
     }
 
     /// A store of Kafka's. Like Java, this reads JKS and PKCS12 files under either type.

@@ -15,7 +15,7 @@ extension WebRequest {
         // Older versions of libcurl take certificates only from files.
         if case .pem = store { return }
         do throws(TLSConfigurationError) {
-            authoritiesPEM = try store.trustedPEM()
+            authoritiesPEM = try TLSProperties.opened(store)?.trustedPEM()
         } catch {
             throw TokenError("\(error)")
         }

@@ -64,7 +64,7 @@ struct NodeTLSReader {
 
     private mutating func serverKeys(_ listener: String, _ choice: ClientCertificateChoice) -> TLSKeys? {
         add(listener) { (properties) throws(TLSConfigurationError) in
-            var configuration = try properties.configuration()
+            var configuration = try properties.configuration(checksPeers: choice != .none)
             guard configuration.keystore != nil else {
                 throw TLSConfigurationError(
                     setting: "ssl.keystore.location",
@@ -83,13 +83,13 @@ struct NodeTLSReader {
                     reason: "listener \(listener) asks clients for certificates (ssl.client.auth); name the"
                         + " file with the CA that issues them")
             }
-            return try TLSContext.server(configuration)
+            return try configuration.context(isServer: true)
         }
     }
 
     private mutating func clientKeys(_ listener: String) -> TLSKeys? {
         add(listener) { (properties) throws(TLSConfigurationError) in
-            try TLSContext.client(try properties.configuration())
+            try properties.configuration().context(isServer: false)
         }
     }
 
