@@ -61,6 +61,33 @@ import Testing
         #expect(records[0].headers == [RecordHeader("h", bytes("x"))])
     }
 
+    @Test("a partitioner chooses for records without a partition, and may leave the choice to the producer")
+    func ownPartitioner() async throws {
+        let broker = try FakeBroker(topics: ["t": 7])
+        try await withClient(of: broker) { client in
+            var configuration = small()
+            let (key, headers) = (bytes("k"), [RecordHeader("h", bytes("x"))])
+            configuration.partitioner = { record in
+                #expect(record.topic == "t" && record.key == key && record.headers == headers)
+                #expect(record.partitionCount == 7 && record.availablePartitions.count == 7)
+                return record.value.map { Int32(Int8(bitPattern: $0[0])) }
+            }
+            let producer = try Producer(client, configuration)
+            func send(_ value: [UInt8]?, to partition: Int32? = nil) async throws -> Int {
+                let place = try await producer.send(
+                    topic: "t", partition: partition, key: key, value: value, headers: headers)
+                return Int(place.partition.partition)
+            }
+            for absent: UInt8 in [7, 255] {
+                await #expect(throws: ClientError.self) { try await send([absent]) }
+            }
+            let usual = Murmur2.partition(ofKey: key.span.bytes, partitionCount: 7)
+            let found = try await [send([6]), send([0]), send([6], to: 2), send(nil)]
+            #expect(found == [6, 0, 2, usual])
+            try await producer.close()
+        }
+    }
+
     @Test(
         "a key goes to the partition that Kafka's clients choose; others fill one partition after the other")
     func partitions() async throws {

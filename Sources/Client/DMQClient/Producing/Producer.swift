@@ -40,8 +40,8 @@ public final class Producer: @unchecked Sendable {
 
     /// Adds a record to a batch if possible. Never waits.
     /// - Parameters:
-    ///   - partition: nil chooses the partition by the key, as Kafka's clients do. Records without a key fill
-    ///     a batch for one partition after the other.
+    ///   - partition: nil asks the configuration's `partitioner`, and then chooses by the key, as Kafka's
+    ///     clients do. Records without a key fill a batch for one partition after the other.
     ///   - key, value: nil for null. Copied.
     ///   - timestamp: nil for now.
     ///   - completion: called on the client's thread with the result; must not block. Without it the next
@@ -52,11 +52,25 @@ public final class Producer: @unchecked Sendable {
         timestamp: Timestamp? = nil, completion: DeliveryCompletion? = nil
     ) throws(ClientError) -> EnqueueResult {
         let traced = configuration.tracingHeaders.map { headers + $0() } ?? headers
+        var partition = partition
+        // The application's code runs outside the accumulator's lock, so it may use the producer.
+        if partition == nil, let partitioner = configuration.partitioner {
+            guard let known = accumulator.partitions(of: topic) else { return .topicUnknown }
+            partition = partitioner(
+                PartitionerInput(
+                    topic: topic, key: Self.copy(key), value: Self.copy(value), headers: traced,
+                    partitionCount: known.count, availablePartitions: known.available))
+        }
         let (result, wakes) = try accumulator.append(
             topic: topic, partition: partition, key: key, value: value, headers: traced,
             timestamp: timestamp, completion)
         if wakes { wake() }
         return result
+    }
+
+    private static func copy(_ bytes: RawSpan?) -> [UInt8]? {
+        guard let bytes else { return nil }
+        return [UInt8](copying: bytes)
     }
 
     private func wake() {

@@ -46,6 +46,9 @@ public struct ProducerConfiguration: Sendable {
     /// Returns headers for each record that is sent, such as `traceparent` of the current trace. Called in
     /// the task that sends.
     public var tracingHeaders: (@Sendable () -> [RecordHeader])?
+    /// Chooses the partition of each record that is sent without one; a result of nil leaves the choice to
+    /// the producer. Called in the task that sends, and again for a record that has found the buffer full.
+    public var partitioner: (@Sendable (PartitionerInput) -> Int32?)?
     /// How long to wait for a topic that the broker does not know.
     public var topicMilliseconds: Int64 = 60_000
 

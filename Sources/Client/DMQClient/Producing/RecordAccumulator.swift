@@ -21,7 +21,7 @@ final class RecordAccumulator: @unchecked Sendable {
         let name: String
         var queues: [PartitionQueue] = []
         /// Indices of partitions that have a leader.
-        var available: [Int] = []
+        var available: [Int32] = []
         /// The partition of records without a key (KIP-794). It changes after about one batch.
         var sticky = -1
         var stickyByteCount = 0
@@ -154,7 +154,7 @@ final class RecordAccumulator: @unchecked Sendable {
             let choices = topic.available.count
             let next =
                 choices > 0
-                ? topic.available[Int(random.next() % UInt64(choices))]
+                ? Int(topic.available[Int(random.next() % UInt64(choices))])
                 : Int(random.next() % UInt64(topic.queues.count))
             topic.sticky = next
             topic.stickyByteCount = 0
@@ -278,6 +278,11 @@ final class RecordAccumulator: @unchecked Sendable {
 
     var isEmpty: Bool { locked { unfinished.isEmpty } }
 
+    /// Nil for a topic whose metadata has not arrived.
+    func partitions(of name: String) -> (count: Int32, available: [Int32])? {
+        locked { find(name).map { (Int32($0.queues.count), $0.available) } }
+    }
+
     func knows(_ name: String) -> Bool { locked { topics[name] != nil } }
 
     // MARK: Transactions
@@ -322,7 +327,7 @@ final class RecordAccumulator: @unchecked Sendable {
                     PartitionQueue(TopicPartition(topic: description.name, partition: number)))
                 number += 1
             }
-            topic.available = description.partitions.filter { $0.leader != nil }.map { Int($0.partition) }
+            topic.available = description.partitions.filter { $0.leader != nil }.map(\.partition)
             if !topic.queues.isEmpty { topics[description.name] = topic }
         }
     }
