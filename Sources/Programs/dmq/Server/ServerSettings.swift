@@ -23,6 +23,8 @@ struct ServerSettings {
     private var namesDirectories = true
     /// All other options, as settings. The last of several for one key counts.
     let commandLine: [(key: String, value: String)]
+    /// The time-outs of the topology that no other source sets.
+    private var topologyDefaults: [(key: String, value: String)] = []
     /// Remarks about the topology, for the log.
     private(set) var notes: [String] = []
     private(set) var environment: EnvironmentSettings
@@ -94,6 +96,7 @@ struct ServerSettings {
             pairs.append((BrokerSettings.logDirectories.name, path))
         }
         pairs += try Self.listeners(command.texts("listen"))
+        var defaults: [(key: String, value: String)] = []
         if let path = command.textIfGiven("topology") {
             let name = BrokerSettings.nodeID.name
             guard let text = pairs.last(where: { $0.key == name })?.value, let nodeID = Int32(text) else {
@@ -105,6 +108,7 @@ struct ServerSettings {
             // Other options replace the values of the topology.
             pairs = node.settings.filter { entry in !pairs.contains { $0.key == entry.key } } + pairs
             notes = node.notes
+            defaults = topology.defaults
         }
         commandLine = pairs
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
@@ -133,6 +137,10 @@ struct ServerSettings {
                 fileWarnings: ImageFiles.warnings(unread: unreadPaths))
         }
         let keys = given + environment.taken.map(\.key)
+        topologyDefaults = defaults.filter { !keys.contains($0.key) }
+        for (key, _) in defaults where keys.contains(key) {
+            notes.append("\(key) is set, so the topology's election time-out has no effect on it")
+        }
         guard readsEnvironment, !keys.contains(where: { Self.directoryKeys.contains($0) }) else { return }
         namesDirectories = false
         do throws(SettingError) {
@@ -147,7 +155,7 @@ struct ServerSettings {
     func review() -> SettingsReview {
         let fallback = fallbackDirectory.map { [(key: BrokerSettings.logDirectory.name, value: $0)] } ?? []
         let variables = environment.taken.map { (key: $0.key, value: $0.value) }
-        return SettingsReview(file: file, commandLine: fallback + variables + commandLine)
+        return SettingsReview(file: file, commandLine: fallback + topologyDefaults + variables + commandLine)
     }
 
     /// - Throws: all errors of the settings, not only the first.

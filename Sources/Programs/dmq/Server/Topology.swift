@@ -18,16 +18,23 @@ struct Topology {
 
     let controllers: [Service]
     let brokers: [Service]
+    /// The settings for `controller.electionTimeoutMs`, which apply unless another source has them.
+    private(set) var defaults: [(key: String, value: String)] = []
+    /// Sentences about the keys that have no effect.
+    private var remarks: [String] = []
+
+    private static let electionKey = "controller.electionTimeoutMs"
+    private static let lists = ["metadata-services", "storage-services"]
 
     init(_ bytes: [UInt8], path: String) throws {
-        let services: JSONValue?
+        let root: JSONValue
         do throws(JSONError) {
-            services = try JSONValue.parse(bytes)["services"]
+            root = try JSONValue.parse(bytes)
         } catch {
             throw CommandFailure("\(path) is not JSON: \(error)")
         }
         func read(_ name: String) throws -> [Service] {
-            guard let list = services?[name]?.array else {
+            guard let list = root["services"]?[name]?.array else {
                 throw CommandFailure("\(path) has no list services.\(name)")
             }
             return try list.enumerated().map { number, entry in
@@ -44,6 +51,43 @@ struct Topology {
         controllers = try read("metadata-services")
         brokers = try read("storage-services")
         if controllers.isEmpty { throw CommandFailure("\(path): services.metadata-services is empty") }
+        review(root, at: [])
+    }
+
+    /// Applies the election time-out, and notes each key that is not read. Values are not shown, because
+    /// such files have secrets too.
+    private mutating func review(_ value: JSONValue, at keys: [String]) {
+        let name = keys.joined(separator: ".")
+        if name == Self.electionKey {
+            guard let number = Self.number(value), number >= 1, number <= Int32.max else {
+                return remarks.append("\(name) has no effect: it must be 1 to \(Int32.max) milliseconds")
+            }
+            // Raft's one time-out is two in Kafka: for a silent leader, and for an election without a winner.
+            defaults = [BrokerSettings.quorumFetchMilliseconds, BrokerSettings.quorumElectionMilliseconds]
+                .map { ($0.name, "\(number)") }
+        } else if name == "metadata.sync.syncTimeoutMs" {
+            remarks.append(
+                "\(name) has no effect: brokers follow the metadata log all the time; see "
+                    + "\(BrokerSettings.sessionMilliseconds.name) and "
+                    + BrokerSettings.registrationMilliseconds.name)
+        } else if case .object(let fields) = value {
+            for key in fields.keys.sorted() { review(fields[key] ?? .null, at: keys + [key]) }
+        } else if keys.count == 2, keys[0] == "services", Self.lists.contains(keys[1]) {
+            let unused = NameSet((value.array ?? []).flatMap(Self.unusedKeys))
+            remarks += unused.sorted().map {
+                "\(name)[].\($0) has no effect: a service is its id, host and port"
+            }
+        } else {
+            remarks.append("\(name) has no effect: give other settings with --config or --set")
+        }
+    }
+
+    /// A `url` that repeats the host and the port is true, and needs no remark.
+    private static func unusedKeys(of service: JSONValue) -> [String] {
+        guard case .object(let fields) = service else { return [] }
+        let url = "http://\(fields["host"]?.text ?? ""):\(number(fields["port"]) ?? 0)"
+        let used = ["id", "host", "port"] + (fields["url"]?.text == url ? ["url"] : [])
+        return fields.keys.filter { !used.contains($0) }
     }
 
     /// A whole number. Templates of deployment tools often put quotes around it, and some programs write 1.0.
@@ -102,6 +146,6 @@ struct Topology {
         if listeners.contains(where: { $0.name == "CONTROLLER" }) {
             result.append((BrokerSettings.controllerListenerNames.name, "CONTROLLER"))
         }
-        return (result, notes)
+        return (result, notes + remarks.map { "\(path): \($0)" })
     }
 }
