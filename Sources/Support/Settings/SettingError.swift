@@ -80,6 +80,8 @@ public struct SettingWarning: Equatable, Sendable, CustomStringConvertible {
         case repeated
         /// The value is not what it looks like in an editor.
         case misleading
+        /// Kafka takes the value, and dmq uses the closest of its own.
+        case substituted
     }
 
     public let kind: Kind
@@ -97,14 +99,14 @@ public struct SettingWarning: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// Whether the warning probably shows a mistake, rather than a valid Kafka key that dmq ignores.
-    public var isMistake: Bool { kind != .ignored }
+    public var isMistake: Bool { kind != .ignored && kind != .substituted }
 
     public var description: String {
         let place = line.map { "line \($0): " } ?? ""
         return switch kind {
         case .ignored: "\(place)\(name) is ignored: \(reason)"
         case .unknown: "\(place)\(reason)"
-        case .repeated, .misleading: "\(place)\(name) \(reason)"
+        case .repeated, .misleading, .substituted: "\(place)\(name) \(reason)"
         }
     }
 }

@@ -114,7 +114,7 @@ struct EnvironmentSettings {
                 if configuresNode || SettingTable.nearest(to: variable.key, .broker) != nil {
                     warnings.append("\(variable.name) is ignored: \(warning.reason)")
                 }
-            case .repeated, .misleading: warnings.append("\(variable.name) \(warning.reason)")
+            case .repeated, .misleading, .substituted: warnings.append("\(variable.name) \(warning.reason)")
             }
         }
     }

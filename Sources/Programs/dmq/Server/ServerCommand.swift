@@ -112,6 +112,7 @@ enum ServerCommand {
         case .unknown: "unknown setting ignored"
         case .repeated: "setting repeated"
         case .misleading: "value of a setting is misleading"
+        case .substituted: "value of a setting replaced"
         }
     }
 

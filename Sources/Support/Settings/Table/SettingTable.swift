@@ -6,6 +6,8 @@ public enum SettingTable {
     /// The classification of a key: a setting of dmq, or an ignored one.
     enum Meaning {
         case setting(SettingDescriptor)
+        /// A setting whose value is replaced; see `SubstituteValues`.
+        case substituted(String, reason: String)
         /// A Kafka setting that has no effect in dmq.
         case ignored(reason: String)
     }
@@ -45,7 +47,12 @@ public enum SettingTable {
     static func meaning(
         of name: String, value: String, _ scope: SettingScope, inFile: Bool = false
     ) throws(SettingError) -> Meaning {
-        if let descriptor = descriptor(name, scope) { return .setting(descriptor) }
+        if let descriptor = descriptor(name, scope) {
+            guard let text = SubstituteValues.text(for: value, of: descriptor) else {
+                return .setting(descriptor)
+            }
+            return .substituted(text, reason: "is \(text), the closest that dmq has to \(quotedText(value))")
+        }
         if let key = UnservedKey.matching(name, scope) {
             if key.refuses(value, inFile: inFile) { throw .unserved(name: name, reason: key.reason) }
             return .ignored(reason: key.reason)

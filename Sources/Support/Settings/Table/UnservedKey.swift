@@ -136,6 +136,15 @@ public struct UnservedKey: Sendable {
             "producer.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
         UnservedKey(
             "delete.records.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
+        UnservedKey(
+            "share.fetch.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
+        UnservedKey(
+            "producer.id.expiration.check.interval.ms", .ignored, "log.retention.check.interval.ms applies"),
+        UnservedKey("unclean.leader.election.interval.ms", .ignored, "elections need no such tuning"),
+        UnservedKey("controller.quorum.fetch.max.bytes", .ignored, "the quorum sizes its fetches itself"),
+        UnservedKey(
+            "controller.quorum.fetch.snapshot.max.bytes", .ignored, "the quorum sizes its fetches itself"),
+        UnservedKey("internal.metadata.*", .ignored, "it is for Kafka's own tests"),
         UnservedKey("log.initial.task.delay.ms", .ignored, "background work begins with the node"),
         UnservedKey("replica.socket.receive.buffer.bytes", .ignored, "the kernel sizes these buffers"),
         UnservedKey("controller.socket.timeout.ms", .ignored, "the quorum's time-outs apply"),
@@ -239,6 +248,7 @@ public struct UnservedKey: Sendable {
         UnservedKey("remote.log.manager.copy.quota.*", .ignored, builtIn),
         UnservedKey("remote.log.manager.fetch.quota.*", .ignored, builtIn),
         UnservedKey("remote.log.reader.max.pending.tasks", .ignored, builtIn),
+        UnservedKey("follower.fetch.last.tiered.offset.enable", .ignored, builtIn),
         UnservedKey("remote.fetch.max.wait.ms", .ignored, builtIn),
         UnservedKey("group.share.assignors", .ignored, untuned),
         UnservedKey("group.share.assignor.offload.enable", .ignored, untuned),

@@ -72,6 +72,9 @@ extension CheckedSettings {
             guard values[name] == nil else { throw .givenTwice(name: name) }
             switch try SettingTable.meaning(of: name, value: value, scope) {
             case .ignored(let reason): warnings.append(SettingWarning(name: name, reason: reason))
+            case .substituted(let text, let reason):
+                values[name] = text
+                warnings.append(SettingWarning(.substituted, name: name, reason: reason))
             case .setting(let descriptor):
                 try descriptor.check(value)
                 values[name] = trimmed(value)

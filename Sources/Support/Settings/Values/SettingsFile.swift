@@ -38,6 +38,9 @@ extension SettingValues {
                 switch try SettingTable.meaning(of: name, value: value, .broker) {
                 case .ignored(let reason):
                     result.warnings.append(SettingWarning(name: name, reason: reason))
+                case .substituted(let text, let reason):
+                    result.values[name] = text
+                    result.warnings.append(SettingWarning(.substituted, name: name, reason: reason))
                 case .setting(let descriptor):
                     if let reason = IdleSettings.reason(descriptor) {
                         result.warnings.append(SettingWarning(name: name, reason: reason))

@@ -49,6 +49,9 @@ struct SettingsFileReader {
         do throws(SettingError) {
             switch try SettingTable.meaning(of: name, value: property.value, .broker, inFile: true) {
             case .ignored(let reason): warn(.ignored, name, property, reason)
+            case .substituted(let text, let reason):
+                result.values[name] = text
+                warn(.substituted, name, property, reason)
             case .setting(let descriptor):
                 if let reason = IdleSettings.reason(descriptor) { warn(.ignored, name, property, reason) }
                 result.values[name] = try value(of: descriptor, property)

@@ -36,6 +36,7 @@ extension SettingDescriptor {
             text = listParts(text).map(Self.trimmedAsInJava).filter { seen.insert($0).inserted }
                 .joined(separator: ",")
         case .int, .long, .short:
+            text = SubstituteValues.text(for: text, of: self) ?? text
             // For Kafka every negative retention means "no limit".
             if keepingText == "-1", bounds == .atLeast(-1), Int64(text) ?? 0 < 0 { text = "-1" }
         case .double:
