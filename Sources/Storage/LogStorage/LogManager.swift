@@ -15,6 +15,8 @@ public final class LogManager: RecoveryPointKeeper {
     private(set) var flushedLogs = PartitionTable<PartitionLog>()
     /// Collected for `removeDueFiles`. If the lane ends first, the next start removes the files.
     private var dueRemovals: [FileRemoval] = []
+    /// When the files of deleted segments are due, so that `collectDueFiles` need not pass all logs.
+    var segmentDeadlines: [(partition: TopicPartition, milliseconds: UInt64)] = []
     /// Logs that are being moved to another log directory; see LogManager+Moving.swift.
     var moves: [TopicPartition: LogMove] = [:]
     /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
@@ -26,6 +28,8 @@ public final class LogManager: RecoveryPointKeeper {
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
+    /// The log directories that were requested for logs that do not exist yet (KIP-113).
+    public var preferredPaths: [TopicPartition: String] = [:]
     /// While set, `delete` keeps the files in a `-stray` folder, because no deletion is on record.
     public var keepsDeletedLogs = false
     /// Set by `compact` when a log needs a checkpoint before it can be compacted. The lane should then
@@ -114,7 +118,7 @@ public final class LogManager: RecoveryPointKeeper {
         invariant(logs[partition] == nil, "\(partition) has a log already")
         try deletions.finish(partition)
         let present = store.directory(holding: partition)
-        guard let opened = present ?? emptiestDirectory() else {
+        guard let opened = present ?? directory(forNew: partition) else {
             throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
         }
         let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
@@ -130,12 +134,14 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    private func emptiestDirectory() -> OpenedDirectory? {
+    private func directory(forNew partition: TopicPartition) -> OpenedDirectory? {
         var online = store.partitionDirectories.filter { $0.directory.failure == nil }
         if online.count > 1, !cordonedPaths.isEmpty {
             let open = online.filter { !cordonedPaths.contains($0.directory.path) }
             if !open.isEmpty { online = open }
         }
+        let path = preferredPaths.removeValue(forKey: partition)
+        if let preferred = online.first(where: { $0.directory.path == path }) { return preferred }
         if online.count == 1 { return online[0] }
         func count(_ opened: OpenedDirectory) -> Int { logCounts[opened.directory.path, default: 0] }
         return online.min { count($0) < count($1) }
@@ -277,7 +283,23 @@ public final class LogManager: RecoveryPointKeeper {
         return deleted
     }
 
-    /// Removes the files of deleted logs, and those of deleted segments that `maintain` has found due.
+    /// Finds the files whose `file.delete.delay.ms` has passed, between two checks of retention.
+    /// - Parameter then: is called only if there are any, and should call `removeDueFiles`.
+    public func collectDueFiles(_ slicer: Slicer, then: @escaping () -> Void) {
+        let now = lane.monotonicMilliseconds
+        var due = segmentDeadlines.filter { $0.milliseconds <= now }
+        guard !due.isEmpty || deletions.hasDue(at: now) else { return }
+        segmentDeadlines.removeAll { $0.milliseconds <= now }
+        let step = { [self] () -> Int? in
+            guard let partition = due.popLast()?.partition else { return nil }
+            guard let log = logs[partition], log.directory.failure == nil else { return 1 }
+            dueRemovals += log.takeDeletedFiles()
+            return Slicer.fileCost
+        }
+        slicer.run(step, then: then)
+    }
+
+    /// Removes the files of deleted logs, and those of deleted segments that were found due.
     /// - Parameter removing: receives a job that removes files from one log directory. The job is slow and
     ///   may run on another thread.
     public func removeDueFiles(_ removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void) {
