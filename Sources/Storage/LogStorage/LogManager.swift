@@ -26,6 +26,8 @@ public final class LogManager: RecoveryPointKeeper {
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
+    /// The log directories that were requested for logs that do not exist yet (KIP-113).
+    public var preferredPaths: [TopicPartition: String] = [:]
     /// While set, `delete` keeps the files in a `-stray` folder, because no deletion is on record.
     public var keepsDeletedLogs = false
     /// Set by `compact` when a log needs a checkpoint before it can be compacted. The lane should then
@@ -114,7 +116,7 @@ public final class LogManager: RecoveryPointKeeper {
         invariant(logs[partition] == nil, "\(partition) has a log already")
         try deletions.finish(partition)
         let present = store.directory(holding: partition)
-        guard let opened = present ?? emptiestDirectory() else {
+        guard let opened = present ?? directory(forNew: partition) else {
             throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
         }
         let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
@@ -130,12 +132,14 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    private func emptiestDirectory() -> OpenedDirectory? {
+    private func directory(forNew partition: TopicPartition) -> OpenedDirectory? {
         var online = store.partitionDirectories.filter { $0.directory.failure == nil }
         if online.count > 1, !cordonedPaths.isEmpty {
             let open = online.filter { !cordonedPaths.contains($0.directory.path) }
             if !open.isEmpty { online = open }
         }
+        let path = preferredPaths.removeValue(forKey: partition)
+        if let preferred = online.first(where: { $0.directory.path == path }) { return preferred }
         if online.count == 1 { return online[0] }
         func count(_ opened: OpenedDirectory) -> Int { logCounts[opened.directory.path, default: 0] }
         return online.min { count($0) < count($1) }
