@@ -46,7 +46,7 @@ enum InternalTopics {
     /// The definition of a topic that is created automatically; internal topics have settings of their own.
     static func new(_ name: String, _ core: LaneCore) -> CreateTopics.NewTopic {
         guard let definition = definitions.first(where: { $0.topic.name == name }) else {
-            return CreateTopics.NewTopic(name: name)
+            return ordinaryTopic(name, core)
         }
         let settings = core.settings
         var configuration: [String: String?] = [
@@ -65,6 +65,17 @@ enum InternalTopics {
             name: name, partitionCount: Int32(clamping: settings[definition.partitionCount]),
             replicationFactor: initialFactor(settings[definition.replicationFactor], core),
             configuration: configuration)
+    }
+
+    /// As in Kafka, the defaults that are set on this broker override those of the controller.
+    private static func ordinaryTopic(_ name: String, _ core: LaneCore) -> CreateTopics.NewTopic {
+        var topic = CreateTopics.NewTopic(name: name)
+        if core.settings.isSet(BrokerSettings.partitionCount) {
+            topic.partitionCount = Int32(clamping: core.settings[BrokerSettings.partitionCount])
+        }
+        let factor = Int16(clamping: core.settings[BrokerSettings.replicationFactor])
+        if factor > 0 { topic.replicationFactor = initialFactor(factor, core) }
+        return topic
     }
 
     /// By default three, or one for each broker if there are fewer.
