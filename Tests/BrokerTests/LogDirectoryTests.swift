@@ -201,7 +201,7 @@ struct LogDirectoryTests {
         let client = try node.client()
         try client.metadata(["events"])
         #expect(try move(client, "/nowhere", partitions: [0]) == [.logDirNotFound])
-        #expect(try move(client, paths[0], partitions: [9]) == [.replicaNotAvailable])
+        #expect(try move(client, paths[0], partitions: [9]) == [.unknownTopicOrPartition])
         let homes = try settled(client)
         let home = try #require(homes[0])
         #expect(try move(client, home, partitions: [0]) == [.none])

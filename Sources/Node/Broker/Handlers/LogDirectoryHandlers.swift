@@ -170,12 +170,25 @@ enum LogDirectoryHandlers {
                 ($0.partition.topic, $0.partition.partition) < ($1.partition.topic, $1.partition.partition)
             }
         context.broker.gather(wishes, partition: { $0.partition }, lost: ErrorCode.replicaNotAvailable) {
-            broker, wish in
-            guard wish.partition != MetadataLog.partition else { return .replicaNotAvailable }
-            return broker.mover.move(wish.partition, to: wish.path)
+            broker, wish in move(wish, broker)
         } done: { errors in
             whenDurable(wishes, errors, context) { answer(wishes, $0, context) }
         }
+    }
+
+    /// For each lane. Requests may name partitions that never come.
+    private static let maximumPreferenceCount = 10_000
+
+    /// A replica that the broker does not have yet will be created in the requested directory, so that a
+    /// reassignment copies it only once. The response is an error all the same, as in Kafka.
+    private static func move(_ wish: Wish, _ broker: BrokerLane) -> ErrorCode {
+        guard wish.partition != MetadataLog.partition else { return .replicaNotAvailable }
+        let (error, logs) = (broker.mover.move(wish.partition, to: wish.path), broker.core.logs)
+        guard error == .replicaNotAvailable, logs[wish.partition] == nil else { return error }
+        if logs.cordonedPaths.contains(wish.path) { return .invalidReplicaAssignment }
+        if logs.preferredPaths.count >= maximumPreferenceCount { logs.preferredPaths.removeAll() }
+        logs.preferredPaths[wish.partition] = wish.path
+        return broker.core.knows(wish.partition) ? error : .unknownTopicOrPartition
     }
 
     /// Syncs the log directories that replicas are to move to, on another thread: the response promises that

@@ -43,6 +43,9 @@ final class ReplicaMover: @unchecked Sendable {
     /// Has a replica moved to the log directory at `path`; nothing is to be done where it is there already.
     /// The move survives a restart, and a power loss once the directory at `path` is synced.
     func move(_ partition: TopicPartition, to path: String) -> ErrorCode {
+        // After a restart, only the name of a copy's directory tells which partition it belongs to.
+        let name = LogLayout.directoryName(partition, .future, id: (0, 0))
+        guard name.hasPrefix(LogLayout.directoryName(partition)) else { return .invalidTopicException }
         let store = core.logs.store
         guard core.configuration.directoryPaths.contains(path) else { return .logDirNotFound }
         guard let target = store.directories.first(where: { $0.directory.path == path }),
