@@ -27,6 +27,17 @@ enum ListOffsetsHandler {
         static let earliestPendingUpload: Int64 = -6
         /// Without tiered storage these have no offset.
         static let ofTieredStorage = earliestPendingUpload...latestTiered
+
+        /// The lowest time that has a meaning in a version of the request.
+        static func lowest(in version: Int16) -> Int64 {
+            switch version {
+            case ..<7: earliest
+            case 7: largestTimestamp
+            case 8: earliestLocal
+            case 9, 10: latestTiered
+            default: earliestPendingUpload
+            }
+        }
     }
 
     private static let consumerID: Int32 = -1
@@ -66,6 +77,7 @@ enum ListOffsetsHandler {
             }
         }
         let allowed = context.allowed(.describe, .topic, request.topics.lazy.map(\.name))
+        let lowestTime = Special.lowest(in: context.version)
         context.broker.gatherFromLogs(
             questions, partition: { $0.partition },
             prepare: { core, questions, then in
@@ -84,6 +96,7 @@ enum ListOffsetsHandler {
             guard allowed.contains(question.partition.topic) else {
                 return (Answer(errorCode: .topicAuthorizationFailed), nil)
             }
+            if question.timestamp < lowestTime { return (Answer(errorCode: .unsupportedVersion), nil) }
             let answer = try offset(question, broker, access)
             return (answer, question.isTwin ? nil : remoteSearch(question, broker.core))
         } done: { parts in
@@ -133,7 +146,7 @@ enum ListOffsetsHandler {
         if question.replicaID == FollowerReport.replicaID {
             return try offsetForTool(question, broker, access)
         }
-        let leader = try broker.core.leader(of: question.partition, leaderEpoch: question.epoch)
+        let leader = try OffsetHandlers.leader(of: question.partition, in: question.epoch, broker.core)
         var answer = try offset(question, leader, access)
         // A new leader whose high watermark is below the start of its epoch does not know yet which of
         // the records before that are committed. Offsets of consumers must not go back (KIP-207).
@@ -222,11 +235,10 @@ enum ListOffsetsHandler {
             return answer(at: max(tier.endOffset, log.logStartOffset), log)
         case Special.largestTimestamp:
             return answer(try log.offsetOfMaximumTimestamp(limit: question.limit, access: access), log)
-        case 0...:
+        default:
             return answer(
                 try log.offset(
                     forTimestamp: Timestamp(question.timestamp), limit: question.limit, access: access), log)
-        default: return Answer(errorCode: .invalidRequest)
         }
     }
 

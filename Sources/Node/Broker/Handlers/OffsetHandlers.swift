@@ -14,6 +14,15 @@ enum OffsetHandlers {
         DeleteRecordsHandler.served,
     ]
 
+    /// The leader for a request that names an epoch. A follower checks the epoch too, so that the client
+    /// learns whether its own metadata are stale or the broker's (KIP-320).
+    static func leader(
+        of partition: TopicPartition, in epoch: LeaderEpoch, _ core: LaneCore
+    ) throws(ReplicaError) -> LeaderReplica {
+        try core.replicas.follower(of: partition)?.checkEpoch(epoch)
+        return try core.leader(of: partition, leaderEpoch: epoch)
+    }
+
     // MARK: OffsetForLeaderEpoch
 
     private struct EpochQuestion: Sendable {
@@ -43,7 +52,7 @@ enum OffsetHandlers {
                 return EpochAnswer(errorCode: .topicAuthorizationFailed)
             }
             do throws(ReplicaError) {
-                let leader = try broker.core.leader(of: question.partition, leaderEpoch: question.current)
+                let leader = try Self.leader(of: question.partition, in: question.current, broker.core)
                 guard let end = leader.log.endOffset(forLeaderEpoch: question.asked) else {
                     return EpochAnswer()
                 }

@@ -79,8 +79,9 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
         let item = service.items.popLast() ?? FetchItem()
         item.begin(part, of: sessionPart)
         items.append(item)
-        if part.topic.isEmpty || !readable.contains(part.topic) {
-            item.answer.error = part.topic.isEmpty ? .unknownTopicID : .topicAuthorizationFailed
+        let hasUnknownID = part.topic.isEmpty && context.version >= RequestedTopic.firstVersionWithID
+        if hasUnknownID || !readable.contains(part.topic) {
+            item.answer.error = hasUnknownID ? .unknownTopicID : .topicAuthorizationFailed
             return endWaitTime()
         }
         addToBatch(item)

@@ -45,6 +45,7 @@ struct FetchOptions: Sendable {
     func readable(_ topics: @autoclosure () -> [String], _ context: RequestContext) -> AllowedNames {
         guard context.broker.isAuthorizing else { return .all }
         if replica != nil { return context.allowsOnCluster(.clusterAction) ? .all : .some([]) }
-        return context.allowed(.read, .topic, topics().filter { !$0.isEmpty })
+        let isByName = context.version < RequestedTopic.firstVersionWithID
+        return context.allowed(.read, .topic, topics().filter { isByName || !$0.isEmpty })
     }
 }

@@ -14,21 +14,33 @@ struct RecordFaults: Sendable {
 
     /// Nil where no single record is to blame.
     init?(_ error: ReplicaError, in records: BufferSlice?) {
-        guard case .log(_, .batch(.malformedRecord(let first, let defect), _)) = error else { return nil }
-        message = "\(defect)"
-        // The only fault that leaves the records after it readable.
-        let others = defect == .missingKey ? records.flatMap { Self.keyless(in: $0) } : nil
-        indexes = others ?? [Int32(clamping: first)]
+        switch error {
+        case .log(_, .batch(.malformedRecord(let first, let defect), _)):
+            message = "\(defect)"
+            // The only defect that leaves the records after it readable.
+            let all = defect == .missingKey ? Self.indexes(in: records) { hasKey, _ in !hasKey } : nil
+            indexes = all ?? [Int32(clamping: first)]
+        case .log(_, let reason):
+            guard case .timestampOutOfRange(_, _, let earliest, let latest) = reason else { return nil }
+            let all = Self.indexes(in: records) { _, time in time != .none && (time < earliest || time > latest) }
+            guard let all else { return nil }
+            message = "\(reason)"
+            indexes = all
+        default: return nil
+        }
     }
 
-    private static func keyless(in records: BufferSlice) -> [Int32]? {
+    private static func indexes(
+        in records: BufferSlice?, where isFaulty: (_ hasKey: Bool, Timestamp) -> Bool
+    ) -> [Int32]? {
+        guard let records else { return nil }
         guard let header = try? RecordBatchHeader(parsing: records.bytes),
             var cursor = try? RecordCursor(records.bytes, header: header, decompressor: Decompressor())
         else { return nil }
         var found: [Int32] = []
         var index: Int32 = 0
         while found.count < maximumCount, let record = try? cursor.next() {
-            if record.key == nil { found.append(index) }
+            if isFaulty(record.key != nil, record.timestamp) { found.append(index) }
             index += 1
         }
         return found.isEmpty ? nil : found
