@@ -134,7 +134,7 @@ struct ReassignmentTests {
         policy.copiesPartitions = false
         #expect(try move(&image, to: [2], policy: policy) == .invalidReplicationFactor)
         try image.apply(.configuration(cordon(2)))
-        #expect(try move(&image, to: [2]) == .ineligibleReplica)
+        #expect(try move(&image, to: [2]) == .invalidReplicaAssignment)
         let unknown = try image.run(
             AlterPartitionReassignments([
                 .init(TopicPartition(topic: "none", partition: 0), replicas: [1]),

@@ -62,7 +62,7 @@ struct TopicCommandTests {
         #expect(try refusal(.init(name: "c", replicationFactor: 2), image) == .invalidReplicationFactor)
         #expect(try refusal(.init(name: "c", partitionCount: 20_000), image) == .policyViolation)
         #expect(try refusal(.init(name: "c", configuration: ["x": nil]), image) == .invalidConfig)
-        #expect(try refusal(.init(name: "__cluster_metadata"), image) == .invalidTopicException)
+        #expect(try refusal(.init(name: "__cluster_metadata"), image) == .invalidRequest)
         var policy = CommandPolicy(rules: .permissive)
         policy.rules.problem = { _, settings in settings["bad"].map { "bad is \($0)" } }
         #expect(

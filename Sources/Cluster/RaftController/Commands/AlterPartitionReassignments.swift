@@ -149,7 +149,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
             }
             if image.isCordoned(broker) {
                 throw CommandRefusal(
-                    .ineligibleReplica, "broker \(replica) is cordoned: it takes no new replicas")
+                    .invalidReplicaAssignment, "broker \(replica) is cordoned: it takes no new replicas")
             }
             if !policy.copiesPartitions(in: image) {
                 throw CommandRefusal(

@@ -38,15 +38,16 @@ public struct AlterScramCredentials: ControllerCommand {
         func settle(_ user: String, _ check: () throws(CommandRefusal) -> MetadataRecord) {
             guard let count = counts.removeValue(forKey: user) else { return }
             do throws(CommandRefusal) {
-                guard count == 1 else {
-                    throw CommandRefusal(
-                        .duplicateResource, "A user credential cannot be altered twice in the same request")
-                }
                 if image.metadataVersion < Self.firstVersion {
                     throw CommandRefusal(
                         .unsupportedVersion, "The current metadata.version does not support SCRAM")
                 }
-                records.append(try check())
+                let record = try check()
+                guard count == 1 else {
+                    throw CommandRefusal(
+                        .duplicateResource, "A user credential cannot be altered twice in the same request")
+                }
+                records.append(record)
                 outcomes.append(UserOutcome(user: user, refusal: nil))
             } catch {
                 outcomes.append(UserOutcome(user: user, refusal: error))

@@ -184,7 +184,7 @@ public struct CreateTopics: MutatingCommand {
             throw CommandRefusal(.topicAlreadyExists, "topic \(name) exists already")
         }
         if name == MetadataLog.topic {
-            throw CommandRefusal(.invalidTopicException, "\(name) is reserved for internal use")
+            throw CommandRefusal(.invalidRequest, "\(name) is reserved for internal use")
         }
         if let other = draft.lookalike(of: name) {
             throw CommandRefusal(

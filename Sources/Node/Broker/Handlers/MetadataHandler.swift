@@ -128,7 +128,8 @@ enum MetadataHandler {
         var errors: NameDictionary<ErrorCode> = [:]
         func refused(_ name: String, _ refusal: CommandRefusal) {
             if refusal.code == .topicAlreadyExists { return }
-            errors[name] = refusal.code
+            // Producers give up at once on an invalid topic.
+            errors[name] = name == MetadataLog.partition.topic ? .invalidTopicException : refusal.code
             context.logRefusal("topic not created", .warn) {
                 [
                     LogField("topic", name), LogField("error", refusal.code),

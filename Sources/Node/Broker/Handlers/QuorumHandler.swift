@@ -47,15 +47,15 @@ enum QuorumHandler {
                 partitionIndex: metadata.partition, errorCode: .notLeaderOrFollower,
                 errorMessage: "another node leads the quorum, or none does at present")
             return DescribeQuorumResponse(
-                errorMessage: nil, topics: [Topic(topicName: metadata.topic, partitions: [partition])])
+                errorMessage: "", topics: [Topic(topicName: metadata.topic, partitions: [partition])])
         }
         let partition = Partition(
-            partitionIndex: metadata.partition, errorMessage: nil, leaderID: report.leaderID,
+            partitionIndex: metadata.partition, errorMessage: "", leaderID: report.leaderID,
             leaderEpoch: report.epoch, highWatermark: report.highWatermark,
             currentVoters: report.voters.map { state($0, version: context.version) },
             observers: report.observers.map { state($0, version: context.version) })
         return DescribeQuorumResponse(
-            errorMessage: nil, topics: [Topic(topicName: metadata.topic, partitions: [partition])],
+            errorMessage: "", topics: [Topic(topicName: metadata.topic, partitions: [partition])],
             nodes: context.version >= 2
                 ? quorum.nodes(context).map { id, listeners in
                     Node(
