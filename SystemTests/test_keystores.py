@@ -197,7 +197,7 @@ def test_what_cannot_be_changed_is_refused_with_the_reason(system):
     os.mkfifo(pipe)
     broker = system.broker(renewal.settings)
     assert "not a regular file" in renewal.alter(broker, pipe)
-    assert "INVALID_CONFIG" in renewal.alter(broker, "/" + "x" * 32_700)
+    assert "INVALID_REQUEST" in renewal.alter(broker, "/" + "x" * 32_700)
     assert "set listener.name.NAME." in renewal.alter(broker, renewal.first, "ssl.keystore.location")
     assert "cannot be changed" in renewal.alter(broker, "secret", "listener.name.ssl.ssl.keystore.password")
     assert "not applicable: each lane" in renewal.alter(broker, "4", "num.replica.fetchers")

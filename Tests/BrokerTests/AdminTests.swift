@@ -176,7 +176,7 @@ struct AdminTests {
         #expect(try change(client, 2, "a", [("retention.ms", 0, "soon")]) == .invalidConfig)
         #expect(try change(client, 2, "a", [("retention.ms", 9, "5")]) == .invalidRequest)
         #expect(try change(client, 2, "nowhere", [("retention.ms", 0, "5")]) == .unknownTopicOrPartition)
-        #expect(try change(client, 4, "1", [("log.dirs", 0, "/tmp")]) == .invalidConfig)
+        #expect(try change(client, 4, "1", [("log.dirs", 0, "/tmp")]) == .invalidRequest)
         #expect(try change(client, 4, "5", [("log.retention.ms", 0, "5")]) == .brokerIDNotRegistered)
         #expect(try change(client, 77, "a", [("retention.ms", 0, "5")]) == .invalidRequest)
         // The older request names all there is to be.

@@ -277,7 +277,7 @@ struct DynamicSettingTests {
             DescribeConfigsRequest(resources: [
                 DescribeConfigsRequest.DescribeConfigsResource(
                     resourceType: Resource.broker.rawValue, resourceName: own)
-            ]), version: 4)
+            ], includeDocumentation: true), version: 4)
         let configs = try #require(told.results.first).configs
         for setting in SettingTable.brokerSettings {
             let entry = try #require(configs.first { $0.name == setting.name }, "\(setting.name)")
@@ -285,7 +285,7 @@ struct DynamicSettingTests {
             guard setting.updateMode == .readOnly else { continue }
             for broker in ["", own] {
                 let result = try change(client, .broker, broker, [setting.name: setting.defaultText ?? "1"])
-                #expect(result.code == .invalidConfig, "\(setting.name)")
+                #expect(result.code == .invalidRequest, "\(setting.name)")
                 #expect(result.message?.contains(setting.name) == true)
             }
         }

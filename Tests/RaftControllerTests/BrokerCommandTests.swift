@@ -248,7 +248,7 @@ struct BrokerCommandTests {
         #expect(stored() == "delete,compact")
         #expect(try alter([.init(name: "list", operation: .subtract, value: "other,delete")]) == nil)
         #expect(stored() == "compact")
-        #expect(try alter([.init(name: "list", operation: .subtract, value: "compact")]) == .invalidConfig)
+        #expect(try alter([.init(name: "list", operation: .subtract, value: "compact")]) == .invalidRequest)
         #expect(try alter([.init(name: "number", operation: .append, value: "1")]) == .invalidConfig)
         #expect(
             try alter([

@@ -249,6 +249,7 @@ public final class Controller {
             nextOffset: quorum.endOffset, now: Timestamp(timeSource.wallClockMilliseconds()),
             policy: policy, kraftVersion: quorum.kraftVersion, generator: generator)
         context.hasKafkaNode = kafkaNode != nil
+        context.voterIDs = voterIDs
         context.scan = scan
         let decision: Decision<Command.Outcome>
         do {

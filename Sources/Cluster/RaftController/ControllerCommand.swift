@@ -135,6 +135,8 @@ public struct DecisionContext {
     public let kraftVersion: Int16
     /// Whether Kafka runs a node, so that records of dmq's own cannot be stored.
     var hasKafkaNode = false
+    /// The voters of the quorum. The metadata do not name those that are no brokers.
+    var voterIDs: [Int32] = []
     /// Lets one search of all partitions take several turns.
     var scan: PartitionScan?
     /// The source of randomness for new IDs and for breaking ties.

@@ -1,3 +1,4 @@
+import Base
 @_spi(Commands) import DMQClient
 
 /// `kafka-configs` for settings. `ClientConfigs` has its quotas and SCRAM credentials.
@@ -53,11 +54,21 @@ struct ConfigsTool {
     private func allNames() async throws -> [String] {
         switch kind {
         case .topics: try await admin.sortedTopics().map(\.name)
-        case .groups: try await admin.consumerGroups().map(\.id)
+        case .groups: try await groupNames()
         case .clientMetrics: try await admin.listMetricsSubscriptions()
         case .brokers: try await admin.describeCluster().brokers.map { "\($0.id)" } + [""]
         default: throw ToolError.usage("\(kind.rawValue) need --entity-name")
         }
+    }
+
+    /// The groups of all types, and those that have nothing but settings so far.
+    private func groupNames() async throws -> [String] {
+        let answers = try await admin.listGroups()
+        if let failure = answers.failures.first { throw failure.error }
+        var names = NameSet(answers.found.map(\.id))
+        // This request needs Kafka 4.1, and a permission on the cluster.
+        for case .group(let name) in (try? await admin.listConfigResources()) ?? [] { names.insert(name) }
+        return names.sorted()
     }
 
     private func describe(_ name: String?, showsAll: Bool) async throws {

@@ -183,13 +183,14 @@ private enum ConfigurationPlan {
                 if count > 1 {
                     throw CommandRefusal(.invalidRequest, "\(resource) is named \(count) times")
                 }
-                try checkExists(resource, image)
+                try checkExists(resource, image, voters: context.voterIDs)
                 let current = image.configurations[resource]
                 var settings = try apply(resource, changes, current)
                 try image.checkMirrored(resource, settings)
                 try ClusterMinimum.enforce(in: &settings, of: resource, image, context.policy)
                 if let problem = context.policy.rules.problem(resource, settings) {
-                    throw CommandRefusal(.invalidConfig, problem)
+                    // Kafka has another code for the settings of brokers.
+                    throw CommandRefusal(resource.type == .broker ? .invalidRequest : .invalidConfig, problem)
                 }
                 var new = difference(resource, current, settings)
                 new += try TieringRules.records(changing: resource, to: settings, image)
@@ -206,10 +207,10 @@ private enum ConfigurationPlan {
     }
 
     private static func checkExists(
-        _ resource: ConfigurationResource, _ image: MetadataImage
+        _ resource: ConfigurationResource, _ image: MetadataImage, voters: [Int32]
     ) throws(CommandRefusal) {
         switch resource.type {
-        case .topic:
+        case .topic where !resource.name.isEmpty:
             if image.topics.id(named: resource.name) == nil {
                 throw CommandRefusal(
                     .unknownTopicOrPartition, "there is no topic \(TopicName.quoted(resource.name))")
@@ -220,13 +221,13 @@ private enum ConfigurationPlan {
                 throw CommandRefusal(
                     .invalidRequest, "\(TopicName.quoted(resource.name)) is not a valid broker ID")
             }
-            if image.brokers[id] == nil {
+            if image.brokers[id] == nil, !voters.contains(id) {
                 throw CommandRefusal(.brokerIDNotRegistered, "broker \(id) is not registered")
             }
         case .brokerLogger:
             throw CommandRefusal(
-                .invalidRequest, "log levels are changed at the broker, not at the controller")
-        case .clientMetrics, .group:
+                .invalidRequest, "a log level is changed with an IncrementalAlterConfigs request of its own")
+        case .topic, .clientMetrics, .group:
             if resource.name.isEmpty {
                 throw CommandRefusal(.invalidRequest, "a \(resource.type) resource needs a name")
             }

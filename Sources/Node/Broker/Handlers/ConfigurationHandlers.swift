@@ -17,7 +17,9 @@ enum ConfigurationHandlers {
             replace(request, context)
         },
         ServedAPI(0...1, .alterConfigurations, [.controller, .namesKeystores]) {
-            (request: IncrementalAlterConfigsRequest, context) in change(request, context)
+            (request: IncrementalAlterConfigsRequest, context) in
+            if RootLogger.isOnlySubject(of: request) { return changeLoggers(request, context) }
+            change(request, context)
         },
     ]
 
@@ -94,6 +96,13 @@ enum ConfigurationHandlers {
         if !isAllowed { throw CommandRefusal(code, context.denial(of: operation, on: resource)) }
     }
 
+    /// Kafka lists these only while they are set, and tools conclude from that whether a broker is throttled.
+    /// A request that names them, or asks for documentation, gets their defaults too.
+    private static let throttles = [
+        BrokerSettings.leaderThrottledRate.name, BrokerSettings.followerThrottledRate.name,
+        BrokerSettings.directoryMoveRate.name,
+    ]
+
     private static func listing(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource, _ request: DescribeConfigsRequest,
         _ context: RequestContext
@@ -117,7 +126,13 @@ enum ConfigurationHandlers {
                     "this is broker \(own); ask broker \(name) for its settings, or leave the name empty "
                         + "for those of all brokers")
             }
-            return { reports(settings.reports(), request, version) }
+            let listsAll = request.includeDocumentation || resource.configurationKeys?.isEmpty == false
+            return {
+                let listed = settings.reports().filter {
+                    listsAll || !$0.isDefault || !throttles.contains($0.name)
+                }
+                return reports(listed, request, version)
+            }
         case .clientMetrics where name.isEmpty, .group where name.isEmpty:
             throw CommandRefusal(.invalidRequest, "the resource has no name")
         case .clientMetrics:
@@ -127,8 +142,8 @@ enum ConfigurationHandlers {
             let own = core.metadata.configurations[ConfigurationResource(.group, name)]
             return { ofGroup(own, request, settings) }
         case .brokerLogger:
-            throw CommandRefusal(
-                .invalidRequest, "there are no loggers with levels of their own; set dmq.log.level")
+            let entry = try RootLogger(node: name, core).entry
+            return { [entry] }
         case nil:
             throw CommandRefusal(
                 .invalidRequest, "resource type \(resource.resourceType) is not known")
@@ -155,19 +170,14 @@ enum ConfigurationHandlers {
                 configType: report.descriptor.type.rawValue,
                 documentation: request.includeDocumentation ? report.descriptor.meaning : nil)
             if version == 0 { entry.isDefault = report.isDefault }
-            if request.includeSynonyms {
-                entry.synonyms = report.synonyms.map {
-                    DescribeConfigsResponse.DescribeConfigsSynonym(
-                        name: $0.name, value: $0.value, source: $0.source.rawValue)
-                }
-            }
+            if request.includeSynonyms { entry.synonyms = report.synonyms.map(synonym) }
             return entry
         }
     }
 
-    // Kafka's numbers of the sources.
-    private static let clientMetricsSource: Int8 = 7
-    private static let groupSource: Int8 = 8
+    private static func synonym(_ one: SettingReport.Synonym) -> DescribeConfigsResponse.DescribeConfigsSynonym {
+        .init(name: one.name, value: one.value, source: one.source.rawValue)
+    }
 
     /// All settings of a subscription to client metrics, and any others that the first release has stored.
     private static func ofSubscription(
@@ -175,9 +185,11 @@ enum ConfigurationHandlers {
     ) -> [Entry] {
         Set(ClientMetricsSettings.all.map(\.name) + own.keys).sorted().map { key in
             let setting = ClientMetricsSettings.descriptor(key)
+            let source: SettingSource = own[key] == nil ? .defaults : .clientMetrics
             return Entry(
-                name: key, value: own[key] ?? setting?.defaultText,
-                configSource: own[key] == nil ? SettingSource.defaults.rawValue : clientMetricsSource,
+                name: key, value: own[key] ?? setting?.defaultText, configSource: source.rawValue,
+                synonyms: request.includeSynonyms && source != .defaults
+                    ? [.init(name: key, value: own[key], source: source.rawValue)] : [],
                 configType: (setting?.type ?? .string).rawValue,
                 documentation: request.includeDocumentation ? setting?.meaning : nil)
         }
@@ -188,10 +200,10 @@ enum ConfigurationHandlers {
         _ own: [String: String], _ request: DescribeConfigsRequest, _ settings: SettingValues
     ) -> [Entry] {
         GroupSetting.all.map { setting in
-            let value = own[setting.name]
+            let synonyms = settings.synonyms(of: setting, in: own).map(synonym)
             return Entry(
-                name: setting.name, value: value ?? setting.standard(settings),
-                configSource: value == nil ? SettingSource.defaults.rawValue : groupSource,
+                name: setting.name, value: synonyms[0].value, configSource: synonyms[0].source,
+                synonyms: request.includeSynonyms ? synonyms : [],
                 configType: setting.type.rawValue,
                 documentation: request.includeDocumentation ? setting.meaning : nil)
         }.sorted { $0.name < $1.name }
@@ -333,14 +345,34 @@ enum ConfigurationHandlers {
             IncrementalAlterConfigurations(changes, validateOnly: request.validateOnly),
             about: changes.map { ($0.resource, $0.changes.map(\.name)) }, refused: refused,
             isDraft: request.validateOnly, context
-        ) { outcomes in
-            context.respond(
-                IncrementalAlterConfigsResponse(
-                    responses: outcomes.map {
-                        IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
-                            errorCode: $0.refusal?.code ?? .none, errorMessage: $0.refusal?.message,
-                            resourceType: $0.type, resourceName: $0.name)
-                    }))
+        ) { respondToChange($0, context) }
+    }
+
+    private static func changeLoggers(_ request: IncrementalAlterConfigsRequest, _ context: RequestContext) {
+        let outcomes = request.resources.map { (asked) -> Outcome in
+            let (type, name) = (asked.resourceType, asked.resourceName)
+            do throws(CommandRefusal) {
+                try checkAccess(.alterConfigurations, type, name, context)
+                try RootLogger(node: name, context.core).apply(asked.configs, isDraft: request.validateOnly)
+            } catch {
+                return Outcome(type, name, error)
+            }
+            if !request.validateOnly {
+                audit(ConfigurationResource(.brokerLogger, name), keys: asked.configs.map(\.name), context)
+            }
+            return Outcome(type, name, nil)
         }
+        for outcome in outcomes { note(outcome, request.validateOnly, context) }
+        respondToChange(outcomes, context)
+    }
+
+    private static func respondToChange(_ outcomes: [Outcome], _ context: RequestContext) {
+        context.respond(
+            IncrementalAlterConfigsResponse(
+                responses: outcomes.map {
+                    IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
+                        errorCode: $0.refusal?.code ?? .none, errorMessage: $0.refusal?.message,
+                        resourceType: $0.type, resourceName: $0.name)
+                }))
     }
 }

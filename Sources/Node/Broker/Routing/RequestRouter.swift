@@ -115,8 +115,12 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         if !broker.hasBegun, !api.traits.contains(.duringStart) {
             return refuse(ticket, parsed.header, "the node is starting")
         }
-        if api.traits.contains(.namesKeystores), let change = KeystoreChange(frame, parsed, context) {
-            return change.validate { [self] in forwardOrServe(api, frame, parsed, context) }
+        if api.traits.contains(.namesKeystores), let change = SettingsChange(frame, parsed, context) {
+            if RootLogger.isOnlySubject(of: change.request) { return serve(api, frame, parsed, context) }
+            if let problem = change.cordonProblem { return change.refuse(problem) }
+            if let stores = KeystoreChange(change) {
+                return stores.validate { [self] in forwardOrServe(api, frame, parsed, context) }
+            }
         }
         // Produce requests and small fetches are too frequent to be timed.
         if api.key == .produce || api.key == .fetch && frame.byteCount <= Self.untimedByteCount {

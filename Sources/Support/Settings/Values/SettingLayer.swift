@@ -20,6 +20,9 @@ public enum SettingSource: Int8, Sendable, CaseIterable {
     case dynamicAllBrokers = 3
     case staticBroker = 4
     case defaults = 5
+    case logger = 6
+    case clientMetrics = 7
+    case group = 8
 
     /// Kafka's name for the source.
     public var name: String {
@@ -29,6 +32,9 @@ public enum SettingSource: Int8, Sendable, CaseIterable {
         case .dynamicAllBrokers: "DYNAMIC_DEFAULT_BROKER_CONFIG"
         case .staticBroker: "STATIC_BROKER_CONFIG"
         case .defaults: "DEFAULT_CONFIG"
+        case .logger: "DYNAMIC_BROKER_LOGGER_CONFIG"
+        case .clientMetrics: "CLIENT_METRICS_CONFIG"
+        case .group: "GROUP_CONFIG"
         }
     }
 }

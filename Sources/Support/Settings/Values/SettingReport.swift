@@ -61,6 +61,15 @@ extension SettingValues {
         }
     }
 
+    /// The values of a setting for a group with the settings `own`, highest precedence first. Never empty.
+    public func synonyms(of setting: GroupSetting, in own: [String: String]) -> [SettingReport.Synonym] {
+        let name = setting.name
+        var found = SettingTable.descriptor("group." + name, .broker).map(places) ?? []
+        if found.isEmpty { found = [.init(name: name, value: setting.standard(self), source: .defaults)] }
+        if let value = own[name] { found.insert(.init(name: name, value: value, source: .group), at: 0) }
+        return found
+    }
+
     /// A key that another one overrides reports the effective value in its own unit. If that is no whole
     /// number, the key is reported as not set.
     private func report(_ descriptor: SettingDescriptor) -> SettingReport {
