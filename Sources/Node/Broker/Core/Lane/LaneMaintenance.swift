@@ -11,7 +11,7 @@ internal import Transport
 final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on the lane only.
 
-    private enum Duty: UInt64 { case retention, checkpoint, compaction, snapshot, retry }
+    private enum Duty: UInt64 { case retention, removal, checkpoint, compaction, snapshot, retry }
 
     private let broker: BrokerLane
     private let core: LaneCore
@@ -24,7 +24,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     private let slicer: Slicer
     private lazy var strays = core.logs.store.directories.map { StrayWatch($0.directory, broker) }
 
-    /// How often logs are offered for compaction, and the metadata for a snapshot.
+    /// How often logs are offered for compaction and the metadata for a snapshot, and due files are removed.
     private static let compactionMilliseconds: Int64 = 1_000
     /// How often partitions that lack disk space or file descriptors are retried, and how often retention
     /// runs while a disk is full.
@@ -49,6 +49,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             }
         }
         schedule(.retention)
+        schedule(.removal)
         schedule(.checkpoint)
         schedule(.retry)
         if core.cleaner != nil { schedule(.compaction) }
@@ -62,7 +63,8 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             case .retention:
                 lane.moment(afterMilliseconds: core.settings[BrokerSettings.retentionCheckMilliseconds])
             case .checkpoint: lane.moment(afterMilliseconds: checkpointMilliseconds)
-            case .compaction, .snapshot: lane.nextMoment(everyMilliseconds: Self.compactionMilliseconds)
+            case .removal, .compaction, .snapshot:
+                lane.nextMoment(everyMilliseconds: Self.compactionMilliseconds)
             case .retry: lane.nextMoment(everyMilliseconds: Self.retryMilliseconds)
             }
         _ = lane.schedule(at: moment, self, tag: duty.rawValue)
@@ -80,6 +82,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         guard let duty = Duty(rawValue: tag) else { return }
         switch duty {
         case .retention: beginRetention(for: .retention)
+        case .removal: core.logs.collectDueFiles(slicer, then: removeDueFiles)
         case .checkpoint: checkpoint()
         case .compaction:
             if !broker.roles.hasOutdatedSettings { core.compact() }
@@ -114,13 +117,17 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             if !broker.roles.hasOutdatedSettings { _ = core.logs.maintain(slice) }
             guard left.count > slice.count else {
                 retaining.remove(duty)
-                return core.logs.removeDueFiles { directory, work in wait(for: directory, if: true, work) {} }
+                return removeDueFiles()
             }
             core.background.add { [self] in
                 continueRetention(of: left.dropFirst(slice.count), for: duty)
                 return SlicedWork.turnBudget
             }
         }
+    }
+
+    private func removeDueFiles() {
+        core.logs.removeDueFiles { directory, work in wait(for: directory, if: true, work) {} }
     }
 
     private func giveBackSpace() { core.logs.giveBackSpace(slicer) }
