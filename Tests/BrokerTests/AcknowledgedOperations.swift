@@ -240,7 +240,8 @@ extension AcknowledgedOperation {
             return { context in
                 _ = try context.client.ask(FindCoordinatorRequest(coordinatorKeys: ["app"]), version: 4)
                 let group = try context.settled({ $0.errorCode }) {
-                    try context.client.ask(StreamsGroupDescribeRequest(groupIDs: ["app"]), version: 0).groups[0]
+                    try context.client.ask(StreamsGroupDescribeRequest(groupIDs: ["app"]), version: 0).groups[
+                        0]
                 }
                 #expect(group.members.map(\.memberID) == ["member"])
             }

@@ -274,10 +274,11 @@ struct DynamicSettingTests {
         let client = try node.client()
         let own = "\(node.node.configuration.nodeID)"
         let told = try client.ask(
-            DescribeConfigsRequest(resources: [
-                DescribeConfigsRequest.DescribeConfigsResource(
-                    resourceType: Resource.broker.rawValue, resourceName: own)
-            ], includeDocumentation: true), version: 4)
+            DescribeConfigsRequest(
+                resources: [
+                    DescribeConfigsRequest.DescribeConfigsResource(
+                        resourceType: Resource.broker.rawValue, resourceName: own)
+                ], includeDocumentation: true), version: 4)
         let configs = try #require(told.results.first).configs
         for setting in SettingTable.brokerSettings {
             let entry = try #require(configs.first { $0.name == setting.name }, "\(setting.name)")

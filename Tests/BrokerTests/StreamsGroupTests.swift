@@ -9,7 +9,9 @@ extension StreamsGroupHeartbeatRequest {
     /// The first heartbeat of an application that reads the topic `events`.
     static func joining(_ group: String, changelogs: [TopicDescription] = []) -> Self {
         let part = Subtopology(subtopologyID: "0", sourceTopics: ["events"], stateChangelogTopics: changelogs)
-        return Self(groupID: group, memberID: "member", rebalanceTimeoutMilliseconds: 60_000, topology: .init(subtopologies: [part]), processID: "process")
+        return Self(
+            groupID: group, memberID: "member", rebalanceTimeoutMilliseconds: 60_000,
+            topology: .init(subtopologies: [part]), processID: "process")
     }
 }
 
@@ -27,9 +29,12 @@ struct StreamsGroupTests {
         try client.metadata(["events"])
         _ = try client.ask(FindCoordinatorRequest(coordinatorKeys: ["app"]), version: 4)
         while true {
-            let answer = try client.ask(StreamsGroupHeartbeatRequest.joining("app", changelogs: [changelog]), version: 0)
+            let answer = try client.ask(
+                StreamsGroupHeartbeatRequest.joining("app", changelogs: [changelog]), version: 0)
             if [.coordinatorLoadInProgress, .notCoordinator].contains(answer.errorCode) { continue }
-            if answer.errorCode != .none || isExpected(answer.status?.first?.statusDetail ?? "") { return answer }
+            if answer.errorCode != .none || isExpected(answer.status?.first?.statusDetail ?? "") {
+                return answer
+            }
         }
     }
 
@@ -38,7 +43,10 @@ struct StreamsGroupTests {
         let directory = try TemporaryDirectory()
         let node = try TestNode(Self.prompt + TestNode.authorizer(), in: directory)
         let client = try node.client()
-        node.allow([.init(.everyone, .read, on: .init(.group, "app")), .init(.everyone, nil, on: .init(.topic, "events"))])
+        node.allow([
+            .init(.everyone, .read, on: .init(.group, "app")),
+            .init(.everyone, nil, on: .init(.topic, "events")),
+        ])
         #expect(try join(client).errorCode == .topicAuthorizationFailed)
         node.allow([.init(.everyone, .describe, on: .init(.topic, "log"))])
         #expect(try join(client).status?.first?.statusDetail.contains("cannot be created") == true)
@@ -55,7 +63,9 @@ struct StreamsGroupTests {
         for name in ["__consumer_offsets", "a b", ""] {
             #expect(try join(client, changelog: .init(name: name)).errorCode == .streamsInvalidTopology)
         }
-        _ = try join(client, changelog: .init(name: "log", topicConfigs: [.init(key: "retention.ms", value: "x")])) {
+        _ = try join(
+            client, changelog: .init(name: "log", topicConfigs: [.init(key: "retention.ms", value: "x")])
+        ) {
             $0.isEmpty || $0.contains("cannot be created")
         }
         let group = try client.ask(StreamsGroupDescribeRequest(groupIDs: ["app"]), version: 0).groups[0]
@@ -63,13 +73,22 @@ struct StreamsGroupTests {
         node.stop()
     }
 
-    @Test("Streams groups need the feature and the protocol", arguments: ["classic,consumer,streams", "classic,share"])
+    @Test(
+        "Streams groups need the feature and the protocol",
+        arguments: ["classic,consumer,streams", "classic,share"])
     func switches(protocols: String) throws {
         let directory = try TemporaryDirectory()
-        let node = try TestNode([("dmq.new.cluster.features", "kafka-4.0"), ("group.coordinator.rebalance.protocols", protocols), ("group.min.session.timeout.ms", "0"), ("group.consumer.migration.policy", "DISABLED")], in: directory)
+        let node = try TestNode(
+            [
+                ("dmq.new.cluster.features", "kafka-4.0"),
+                ("group.coordinator.rebalance.protocols", protocols), ("group.min.session.timeout.ms", "0"),
+                ("group.consumer.migration.policy", "DISABLED"),
+            ], in: directory)
         let client = try node.client()
         #expect(try join(client).errorCode == .unsupportedVersion)
-        _ = try client.ask(UpdateFeaturesRequest(featureUpdates: [.init(feature: "streams.version", maxVersionLevel: 1)]), version: 1)
+        _ = try client.ask(
+            UpdateFeaturesRequest(featureUpdates: [.init(feature: "streams.version", maxVersionLevel: 1)]),
+            version: 1)
         #expect(try join(client).errorCode == (protocols.hasSuffix("streams") ? .none : .unsupportedVersion))
         node.stop()
     }

@@ -117,7 +117,7 @@ import Testing
         more.insert(node.topics.id("topic"), 3)
         #expect(node.ask(.beat("a", 2, owned: more)).beat?.errorCode == .fencedMemberEpoch)
         // A fenced member may join again at once.
-#expect(node.ask(.enter("a")).beat?.partitions == one.owned)
+        #expect(node.ask(.enter("a")).beat?.partitions == one.owned)
         #expect(node.ask(.beat("c", 2)).beat?.errorCode == .unknownMemberID)
         #expect(node.ask(.beat("a", 2, group: "none")).beat?.errorCode == .groupIDNotFound)
     }

@@ -72,7 +72,7 @@ import Testing
                 .errorCode
         }
         #expect(commit(ids[0], generation) == ErrorCode.none)
-#expect(commit(ids[1], generation) == .illegalGeneration)
+        #expect(commit(ids[1], generation) == .illegalGeneration)
         #expect(commit(ids[0], generation + 1) == ErrorCode.none)
         #expect(try node.offset("topic", 0) == 5)
         try node.crash()

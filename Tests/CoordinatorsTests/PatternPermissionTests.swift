@@ -24,7 +24,9 @@ import Testing
         #expect(node.log.records.count == recordCount)
     }
 
-    @Test("members get exactly the permitted topics while ACLs, topics and coordinators change", arguments: Seeds.range(10))
+    @Test(
+        "members get exactly the permitted topics while ACLs, topics and coordinators change",
+        arguments: Seeds.range(10))
     func changes(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         var settings = GroupSettings()
@@ -61,7 +63,8 @@ import Testing
                 let held = clients.flatMap { $0.owned.topics[node.topics.id(name)] ?? [] }
                 let readers = clients.filter { !$0.forbidden.contains(name) }
                 try #require(held.sorted() == (readers.isEmpty ? [] : [0, 1]))
-                try #require(readers.flatMap { $0.owned.topics[node.topics.id(name)] ?? [] }.count == held.count)
+                try #require(
+                    readers.flatMap { $0.owned.topics[node.topics.id(name)] ?? [] }.count == held.count)
             }
         }
     }

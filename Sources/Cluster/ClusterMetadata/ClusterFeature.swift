@@ -49,7 +49,10 @@ public enum InitialFeatures: Sendable, CaseIterable {
     public var levels: [String: Int16] {
         switch self {
         case .kafka39: [MetadataVersion.featureName: MetadataVersion.standard.rawValue]
-        case .kafka42: Self.kafka40.levels.merging([ClusterFeature.shareVersion.rawValue: 1, ClusterFeature.streamsVersion.rawValue: 1]) { $1 }
+        case .kafka42:
+            Self.kafka40.levels.merging([
+                ClusterFeature.shareVersion.rawValue: 1, ClusterFeature.streamsVersion.rawValue: 1,
+            ]) { $1 }
         case .kafka40:
             [
                 MetadataVersion.featureName: MetadataVersion.kafka40.rawValue,

@@ -14,7 +14,9 @@ import Testing
         node.setTopic("in", 3)
         #expect(a.statuses() == [3] && a.missingTopics == ["keyed:3", "log:3"])
         node.ask(.streamsTopicFailure(group: "group", reason: "No."))
-        #expect(node.machine.streamsGroups.describe("group", rival: nil).errorMessage == "Internal topics do not exist: keyed, log. No.")
+        #expect(
+            node.machine.streamsGroups.describe("group", rival: nil).errorMessage
+                == "Internal topics do not exist: keyed, log. No.")
         #expect(node.ask(.list(states: ["NotReady"], types: ["Streams"])).list?.groups.count == 1)
         for name in ["keyed", "log"] { node.setTopic(name, 3) }
         #expect(a.statuses() == [5] && node.streams?.state == .assigning)
@@ -32,12 +34,19 @@ import Testing
         let node = try GroupNode(topics: ["in": 2, "wide": 15_000])
         let edits: [(inout [StreamsGroupHeartbeatRequest.Subtopology]) -> Void] = [
             { $0[1].subtopologyID = "0" }, { $0[0].sourceTopics = [] }, { $0[0].repartitionSinkTopics = [] },
-            { $0[1].stateChangelogTopics[0].partitions = 2 }, { $0[1].repartitionSourceTopics[0].partitions = -1 },
-            { $0[1].repartitionSourceTopics[0].partitions = .max }, { $0[0].copartitionGroups = [.init(sourceTopics: [1])] },
-            { $0[1].copartitionGroups = [.init(repartitionSourceTopics: [-1])] }, { $0[0].sourceTopics = ["wide"] },
+            { $0[1].stateChangelogTopics[0].partitions = 2 },
+            { $0[1].repartitionSourceTopics[0].partitions = -1 },
+            { $0[1].repartitionSourceTopics[0].partitions = .max },
+            { $0[0].copartitionGroups = [.init(sourceTopics: [1])] },
+            { $0[1].copartitionGroups = [.init(repartitionSourceTopics: [-1])] },
+            { $0[0].sourceTopics = ["wide"] },
             { $0 = (0...1_000).map { .init(subtopologyID: "\($0)", sourceTopics: ["in"]) } },
             { $0[0].sourceTopics = Array(repeating: "in", count: 10_001) },
-            { $0[1].stateChangelogTopics[0].topicConfigs = [.init(value: String(repeating: "x", count: 600_000))] },
+            {
+                $0[1].stateChangelogTopics[0].topicConfigs = [
+                    .init(value: String(repeating: "x", count: 600_000))
+                ]
+            },
         ]
         for (number, edit) in edits.enumerated() {
             var topology = SentTopology.counting
@@ -50,11 +59,16 @@ import Testing
 
     @Test("the repartition topics of a foreign-key join take the sizes of the tables that they meet")
     func copartitioning() throws {
-        func side(_ table: String, reads: String, writes: String) -> StreamsGroupHeartbeatRequest.Subtopology {
-            .init(subtopologyID: table, sourceTopics: [table], repartitionSinkTopics: [writes], repartitionSourceTopics: [.init(name: reads)],
+        func side(_ table: String, reads: String, writes: String) -> StreamsGroupHeartbeatRequest.Subtopology
+        {
+            .init(
+                subtopologyID: table, sourceTopics: [table], repartitionSinkTopics: [writes],
+                repartitionSourceTopics: [.init(name: reads)],
                 copartitionGroups: [.init(sourceTopics: [0], repartitionSourceTopics: [0])])
         }
-        var sent = SentTopology(subtopologies: [side("l", reads: "a", writes: "b"), side("r", reads: "b", writes: "a")])
+        var sent = SentTopology(subtopologies: [
+            side("l", reads: "a", writes: "b"), side("r", reads: "b", writes: "a"),
+        ])
         let topics = TableOfTopics(["l": 2, "r": 5])
         #expect(TopologyPlan(StreamsTopology(sent), topics).missingTopics.map(\.partitions) == [2, 5])
         sent.subtopologies[0].repartitionSourceTopics[0].partitions = 3
@@ -91,7 +105,9 @@ import Testing
     @Test("a static member returns to its tasks without a rebalance, and fences its predecessor")
     func staticMembers() throws {
         let node = try GroupNode.forStreams()
-        let (a, next) = (StreamsThread("a", node, instance: "i"), StreamsThread("next", node, process: "a", instance: "i"))
+        let (a, next) = (
+            StreamsThread("a", node, instance: "i"), StreamsThread("next", node, process: "a", instance: "i")
+        )
         node.converge(a, StreamsThread("b", node))
         let (tasks, epoch) = (a.running, a.epoch)
         #expect(next.beat().errorCode == .unreleasedInstanceID)
@@ -103,19 +119,29 @@ import Testing
         #expect(a.beat().errorCode == .fencedInstanceID)
     }
 
-    @Test("an older epoch commits only for tasks that the member has held since then", arguments: [false, true])
+    @Test(
+        "an older epoch commits only for tasks that the member has held since then", arguments: [false, true])
     func commits(inTransaction: Bool) throws {
         let node = try GroupNode.forStreams()
         func commit(_ partition: Int32, _ member: String, _ epoch: Int32) -> ErrorCode? {
-            let request = TxnOffsetCommitRequest(groupID: "group", generationID: epoch, memberID: member, topics: [.init(name: "in", partitions: [.init(partitionIndex: partition)])])
-            let reply = node.ask(inTransaction ? .transactionalCommit(request) : .commit([("in", partition, 1)], member: member, generation: epoch))
-            if case .transactionalCommit(let body) = reply.value { return body.topics[0].partitions[0].errorCode }
+            let request = TxnOffsetCommitRequest(
+                groupID: "group", generationID: epoch, memberID: member,
+                topics: [.init(name: "in", partitions: [.init(partitionIndex: partition)])])
+            let reply = node.ask(
+                inTransaction
+                    ? .transactionalCommit(request)
+                    : .commit([("in", partition, 1)], member: member, generation: epoch))
+            if case .transactionalCommit(let body) = reply.value {
+                return body.topics[0].partitions[0].errorCode
+            }
             return reply.commit?.topics[0].partitions[0].errorCode
         }
         node.converge(StreamsThread("a", node), StreamsThread("b", node))
         try node.crash()
         #expect([commit(0, "a", 2), commit(1, "b", 3)] == [ErrorCode.none, ErrorCode.none])
-        for code in [commit(1, "a", 2), commit(1, "b", 2), commit(0, "a", 4)] { #expect(code == .staleMemberEpoch) }
+        for code in [commit(1, "a", 2), commit(1, "b", 2), commit(0, "a", 4)] {
+            #expect(code == .staleMemberEpoch)
+        }
         #expect(commit(0, "c", 3) == .unknownMemberID)
     }
 
@@ -166,7 +192,10 @@ import Testing
         try node.crash()
         #expect(all[0].beat().partitionsByUserEndpoint == nil)
         let rows = all[0].beat { $0.endpointInformationEpoch = -1 }.partitionsByUserEndpoint ?? []
-        #expect(rows.map { $0.activePartitions.map { "\($0.topic)\($0.partitions)" } } == [["in[0, 1]", "small[0]", "keyed[0, 1]"]])
+        #expect(
+            rows.map { $0.activePartitions.map { "\($0.topic)\($0.partitions)" } } == [
+                ["in[0, 1]", "small[0]", "keyed[0, 1]"]
+            ])
         all[1].beat { $0.userEndpoint = .init(host: "h", port: 2) }
         #expect(all[0].beat().partitionsByUserEndpoint?.count == 2)
     }

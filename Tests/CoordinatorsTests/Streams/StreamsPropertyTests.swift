@@ -7,13 +7,17 @@ import Testing
 @testable import Coordinators
 
 @Suite struct StreamsPropertyTests {
-    @Test("no task is active twice or twice in a process, and the log restores the group", arguments: Seeds.range(debug: 4, release: 20, cost: 1))
+    @Test(
+        "no task is active twice or twice in a process, and the log restores the group",
+        arguments: Seeds.range(debug: 4, release: 20, cost: 1))
     func history(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let node = try GroupNode.forStreams(partitions: 5)
         node.topics.streams.assignmentInterval = 1_000
         node.ask(.commit([("in", 0, 7)]))
-        let threads = (0..<6).map { StreamsThread("m\($0)", node, process: "p\($0 / 2)", instance: $0 < 2 ? "i\($0)" : nil) }
+        let threads = (0..<6).map {
+            StreamsThread("m\($0)", node, process: "p\($0 / 2)", instance: $0 < 2 ? "i\($0)" : nil)
+        }
         for step in 0..<600 {
             let thread = threads[Int.random(in: threads.indices, using: &random)]
             node.log.refusal = Int.random(in: 0..<20, using: &random) == 0 ? .tooLarge : nil
@@ -62,16 +66,20 @@ import Testing
             let group = machine.streamsGroups["group"]
             #expect(machine.groupCount == 1 && group?.topology?.value == node.streams?.topology?.value)
             #expect(group?.members == node.streams?.members && group?.targets == node.streams?.targets)
-            #expect(group?.state == node.streams?.state && group?.staticMembers == node.streams?.staticMembers)
+            #expect(
+                group?.state == node.streams?.state && group?.staticMembers == node.streams?.staticMembers)
         }
     }
 
-    @Test("assignments are complete, even and sticky, with standbys elsewhere", arguments: Seeds.range(debug: 20, release: 100, cost: 1))
+    @Test(
+        "assignments are complete, even and sticky, with standbys elsewhere",
+        arguments: Seeds.range(debug: 20, release: 100, cost: 1))
     func assignments(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         func pick(_ range: ClosedRange<Int>) -> Int { .random(in: range, using: &random) }
         let (count, rackCount, processCount) = (pick(1...40), seed % 5 == 0 ? 30 : pick(1...4), pick(1...30))
-        let plan = TopologyPlan(StreamsTopology(.counting), try GroupNode.forStreams(partitions: Int32(count)).topics)
+        let plan = TopologyPlan(
+            StreamsTopology(.counting), try GroupNode.forStreams(partitions: Int32(count)).topics)
         var settings = StreamsGroupSettings()
         settings.standbyCount = pick(0...2)
         settings.rackTags = seed % 2 == 0 ? ["zone"] : []
@@ -80,7 +88,10 @@ import Testing
         for _ in 0..<pick(1...40) {
             let process = pick(1...processCount)
             let rack = "\(process % rackCount)"
-            members.append(.init(rackID: seed % 2 == 0 ? nil : rack, processID: "\(process)", clientTags: [.init(key: "zone", value: rack)]))
+            members.append(
+                .init(
+                    rackID: seed % 2 == 0 ? nil : rack, processID: "\(process)",
+                    clientTags: [.init(key: "zone", value: rack)]))
             let next = StickyTaskAssignor.assign(plan, to: members, previous: previous + [[]], settings)
             let active = next.map { $0.filter { $0.role == .active } }
             let share = 2 * count / members.count
@@ -89,10 +100,15 @@ import Testing
             let moved: Int = zip(active, previous + [[]]).reduce(0) { $0 + $1.0.subtracting($1.1).count }
             #expect(moved <= share + 1)
             var holders: [StreamsTask: [StreamsGroupMemberMetadataValue]] = [:]
-            for (member, tasks) in zip(members, next) { for one in tasks { holders[one.task, default: []].append(member) } }
-            let (processes, racks) = (Set(members.map(\.processID)), Set(members.map { $0.clientTags[0].value }))
+            for (member, tasks) in zip(members, next) {
+                for one in tasks { holders[one.task, default: []].append(member) }
+            }
+            let (processes, racks) = (
+                Set(members.map(\.processID)), Set(members.map { $0.clientTags[0].value })
+            )
             for (task, own) in holders {
-                let copies = task.subtopology.text == "0" ? 1 : min(settings.standbyCount + 1, processes.count)
+                let copies =
+                    task.subtopology.text == "0" ? 1 : min(settings.standbyCount + 1, processes.count)
                 try #require(own.count == copies && Set(own.map(\.processID)).count == copies)
                 try #require(Set(own.map { $0.clientTags[0].value }).count == min(copies, racks.count))
             }

@@ -9,7 +9,9 @@ extension SentTopology {
     /// Reads `in`, changes the key, and counts in a store.
     static let counting = Self(subtopologies: [
         .init(subtopologyID: "0", sourceTopics: ["in"], repartitionSinkTopics: ["keyed"]),
-        .init(subtopologyID: "1", stateChangelogTopics: [.init(name: "log")], repartitionSourceTopics: [.init(name: "keyed")]),
+        .init(
+            subtopologyID: "1", stateChangelogTopics: [.init(name: "log")],
+            repartitionSourceTopics: [.init(name: "keyed")]),
     ])
 }
 
@@ -39,30 +41,40 @@ final class StreamsThread {
 
     init(_ id: String, _ node: GroupNode, process: String? = nil, instance: String? = nil) {
         self.node = node
-        join = .init(groupID: "group", memberID: id, instanceID: instance, rebalanceTimeoutMilliseconds: 20_000, topology: .counting, processID: process ?? id)
+        join = .init(
+            groupID: "group", memberID: id, instanceID: instance, rebalanceTimeoutMilliseconds: 20_000,
+            topology: .counting, processID: process ?? id)
     }
 
     var active: [StreamsTask] { running.filter { $0.role == .active }.map(\.task) }
 
     @discardableResult
-    func beat(losesResponse: Bool = false, _ edit: (inout StreamsGroupHeartbeatRequest) -> Void = { _ in }) -> StreamsGroupHeartbeatResponse {
+    func beat(losesResponse: Bool = false, _ edit: (inout StreamsGroupHeartbeatRequest) -> Void = { _ in })
+        -> StreamsGroupHeartbeatResponse
+    {
         var request = join
         if epoch != 0 {
             let tasks = running == reported ? nil : running
             request = .init(
-                groupID: "group", memberID: join.memberID, memberEpoch: epoch, endpointInformationEpoch: endpointEpoch,
-                instanceID: join.instanceID, activeTasks: tasks?.lists(.active), standbyTasks: tasks?.lists(.standby),
+                groupID: "group", memberID: join.memberID, memberEpoch: epoch,
+                endpointInformationEpoch: endpointEpoch,
+                instanceID: join.instanceID, activeTasks: tasks?.lists(.active),
+                standbyTasks: tasks?.lists(.standby),
                 warmupTasks: tasks?.lists(.warmup), clientTags: nil)
         }
         edit(&request)
         let reply = node.ask(.streamsHeartbeat(request, GroupRequest.caller(0)))
         reported = nil
-        guard case .streamsHeartbeat(let response, let missing) = reply.value, !losesResponse else { return .bare(.networkException) }
+        guard case .streamsHeartbeat(let response, let missing) = reply.value, !losesResponse else {
+            return .bare(.networkException)
+        }
         if [.fencedMemberEpoch, .unknownMemberID].contains(response.errorCode) { (epoch, running) = (0, []) }
         if response.errorCode != .none { return response }
         missingTopics = missing.map { "\($0.name):\($0.partitions)" }
         (epoch, endpointEpoch, reported) = (response.memberEpoch, response.endpointInformationEpoch, running)
-        if let active = response.activeTasks { running = TaskSet(active: active, standby: response.standbyTasks ?? [], warmup: []) }
+        if let active = response.activeTasks {
+            running = TaskSet(active: active, standby: response.standbyTasks ?? [], warmup: [])
+        }
         return response
     }
 

@@ -49,19 +49,20 @@ struct AssignmentSubject {
         struct Said: Hashable {
             let names: [String]
             let pattern: String?
-let hidden: NameSet
+            let hidden: NameSet
         }
         var known: [Said: Int] = [:]
         var distinct: [[Int]: Int] = [:]
         var all: [[Int]] = []
         self.members = members.map { member in
-            let said = Said(names: member.topicNames, pattern: member.pattern, hidden: hidden[member.id] ?? [])
+            let said = Said(
+                names: member.topicNames, pattern: member.pattern, hidden: hidden[member.id] ?? [])
             let number: Int
             if let found = known[said] {
                 number = found
             } else {
                 let matching = said.pattern.flatMap { patterns[$0] } ?? []
-let names = NameSet(said.names).union(matching.subtracting(said.hidden))
+                let names = NameSet(said.names).union(matching.subtracting(said.hidden))
                 let own = names.compactMap { places[$0] }.sorted()
                 number = distinct[own] ?? all.count
                 if number == all.count {

@@ -179,7 +179,9 @@ struct ConsumerGroupDraft {
         let preferred = preferredAssignor.flatMap(ConsumerAssignor.init(rawValue:))
         let assignor = preferred.flatMap { assignors.contains($0) ? $0 : nil } ?? assignors.first ?? .uniform
         let members = members
-        let subject = AssignmentSubject(members, topics, patterns, hidden: group.matches.hidden) { target(of: $0) }
+        let subject = AssignmentSubject(members, topics, patterns, hidden: group.matches.hidden) {
+            target(of: $0)
+        }
         for (member, target) in zip(members, assignor.assign(subject))
         where newTargets[member.id] ?? group.targets[member.id] != target {
             setTarget(member.id, target)

@@ -15,7 +15,9 @@ extension GroupMachine {
         _ joiner: Joiner, into group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse {
         let inconsistent = joiner.refusal(.inconsistentGroupProtocol, memberID: "")
-        guard joiner.protocolType == Self.consumerType, isSupported(joiner, group) else { return inconsistent }
+        guard joiner.protocolType == Self.consumerType, isSupported(joiner, group) else {
+            return inconsistent
+        }
         let known = joiner.instanceID.flatMap { group.staticMembers[$0] }
         let isMember = group.members[joiner.memberID] != nil || known != nil
         guard isMember || group.members.count < settings.consumerMaximumSize else {
@@ -24,7 +26,9 @@ extension GroupMachine {
         if joiner.memberID.isEmpty && joiner.knowsPendingJoins {
             return joiner.refusal(.memberIDRequired, memberID: joiner.newID)
         }
-        guard let favourite = joiner.protocols.first, let said = Self.subscription(favourite) else { return inconsistent }
+        guard let favourite = joiner.protocols.first, let said = Self.subscription(favourite) else {
+            return inconsistent
+        }
         let id = joiner.memberID.isEmpty ? joiner.newID : joiner.memberID
         if let known, known != id, !joiner.memberID.isEmpty { return joiner.refusal(.fencedInstanceID) }
         if joiner.instanceID != nil && known == nil && !joiner.memberID.isEmpty {
@@ -41,8 +45,12 @@ extension GroupMachine {
         }
         let before = member
         member.applyClassicJoin(joiner, said)
-        if let known, !before.isClassic, let name = downgrade(group, without: [known], successors: [member], now, &effects) {
-            return JoinGroupResponse(generationID: group.epoch, protocolType: Self.consumerType, protocolName: name, leader: "", memberID: id)
+        if let known, !before.isClassic,
+            let name = downgrade(group, without: [known], successors: [member], now, &effects)
+        {
+            return JoinGroupResponse(
+                generationID: group.epoch, protocolType: Self.consumerType, protocolName: name, leader: "",
+                memberID: id)
         }
         bringUpToDate(&draft, draft.set(member), now)
         let owned = partitions(said.ownedPartitions.map { ($0.topic, $0.partitions) })

@@ -124,7 +124,9 @@ extension GroupMachine {
         let isWhole =
             request.rebalanceTimeoutMilliseconds != -1 && owned != nil
             && (request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil)
-        let isAssignmentNew = isJoining ? !next.assigned.isEmpty : member.epoch != request.memberEpoch || next.assigned != member.assigned
+        let isAssignmentNew =
+            isJoining
+            ? !next.assigned.isEmpty : member.epoch != request.memberEpoch || next.assigned != member.assigned
         let isTold =
             tells(MemberKey(group: request.groupID, member: id), isAssignmentNew) || isJoining || isWhole
         return ConsumerGroupHeartbeatResponse(
@@ -168,7 +170,7 @@ extension GroupMachine {
                         "Static member \(id) with instance id \(instance) was fenced by member \(known.id).")
                 }
                 // A classic static member stops without leaving, so it never releases its instance ID.
-guard known.isPausing || known.isClassic else {
+                guard known.isPausing || known.isClassic else {
                     throw GroupRefusal(
                         .unreleasedInstanceID,
                         "Static member \(id) with instance id \(instance) cannot join the group because "

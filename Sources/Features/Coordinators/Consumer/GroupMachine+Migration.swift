@@ -103,7 +103,8 @@ extension GroupMachine {
     /// - Parameter successors: classic members that take their places.
     /// - Returns: the classic group's protocol; nil if it must stay a consumer group.
     func downgrade(
-        _ group: ConsumerGroup, without gone: NameSet, successors: [ConsumerMember] = [], _ now: CoordinatorMoment, _ effects: inout Effects
+        _ group: ConsumerGroup, without gone: NameSet, successors: [ConsumerMember] = [],
+        _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> String? {
         // Each departure asks, and in most groups the first member decides.
         guard settings.mayDowngrade, group.members.values.allSatisfy({ $0.isClassic || gone.contains($0.id) })
@@ -126,7 +127,7 @@ extension GroupMachine {
                     assignment: assignmentBytes(member.assigned, Self.version(metadata)))
             })
         effects.records += group.tombstones.map { .consumer($0) } + [.classicGroup(group.id, value)]
-return chosen
+        return chosen
     }
 
     /// The first member's most preferred protocol among those that all members support.

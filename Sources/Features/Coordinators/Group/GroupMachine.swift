@@ -43,7 +43,9 @@ public final class GroupMachine: CoordinatorMachine {
     }
 
     /// How many groups there are.
-    public var groupCount: Int { groups.count + consumerGroups.count + shareGroups.count + streamsGroups.all.count }
+    public var groupCount: Int {
+        groups.count + consumerGroups.count + shareGroups.count + streamsGroups.all.count
+    }
 
     /// The IDs of the groups that can have committed offsets, in no order.
     var committingGroupIDs: [String] { groups.keys + consumerGroups.keys + streamsGroups.all.keys }
@@ -225,7 +227,9 @@ public final class GroupMachine: CoordinatorMachine {
 
     public func isCostly(_ request: GroupRequest) -> Bool {
         switch request {
-        case .join, .leave, .consumerHeartbeat, .shareHeartbeat, .streamsHeartbeat, .list, .delete, .forgetTopics: true
+        case .join, .leave, .consumerHeartbeat, .shareHeartbeat, .streamsHeartbeat, .list, .delete,
+            .forgetTopics:
+            true
         default: false
         }
     }
@@ -277,10 +281,13 @@ public final class GroupMachine: CoordinatorMachine {
         case .shareTopics(let group, let action):
             effects.answer(token, .shareTopics(perform(action, onShareGroup: group, &effects)))
         case .streamsHeartbeat(let request, let caller):
-            let answer = streamsGroups.heartbeat(request, caller, rival: rival(ofStreamsGroup: request.groupID), now, &effects, workCount: &workCount)
+            let answer = streamsGroups.heartbeat(
+                request, caller, rival: rival(ofStreamsGroup: request.groupID), now, &effects,
+                workCount: &workCount)
             effects.answer(token, answer)
         case .describeStreams(let id):
-            effects.answer(token, .describeStreams(streamsGroups.describe(id, rival: rival(ofStreamsGroup: id))))
+            effects.answer(
+                token, .describeStreams(streamsGroups.describe(id, rival: rival(ofStreamsGroup: id))))
         case .streamsTopicFailure(let id, let reason):
             streamsGroups[id]?.creationFailure = reason
             effects.answer(token, .streamsTopicFailureNoted)

@@ -125,7 +125,8 @@ public enum GroupResponse: Sendable {
     case describeShare(ShareGroupDescribeResponse.DescribedGroup)
     case shareTopics(ShareTopics)
     /// The broker creates the `missingTopics`, if the member has the permission.
-    case streamsHeartbeat(StreamsGroupHeartbeatResponse, missingTopics: [StreamsGroupTopologyValue.TopicDescription] = [])
+    case streamsHeartbeat(
+        StreamsGroupHeartbeatResponse, missingTopics: [StreamsGroupTopologyValue.TopicDescription] = [])
     case describeStreams(StreamsGroupDescribeResponse.DescribedGroup)
     case streamsTopicFailureNoted
 }

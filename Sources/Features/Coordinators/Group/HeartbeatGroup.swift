@@ -50,11 +50,14 @@ extension ConsumerGroup: HeartbeatGroup {
 
     var deletion: [GroupRecord] { tombstones.map { .consumer($0) } }
 
-    func standing(of member: String) -> (epoch: Int32, isClassic: Bool)? { members[member].map { ($0.epoch, $0.isClassic) } }
+    func standing(of member: String) -> (epoch: Int32, isClassic: Bool)? {
+        members[member].map { ($0.epoch, $0.isClassic) }
+    }
 
     func hasHeldAll(of one: Committer, in environment: any GroupEnvironment) -> Bool {
         one.topics().allSatisfy { name, partitions in
-            let since = environment.topic(named: name).flatMap { members[one.member]?.heldSince[$0.id] } ?? [:]
+            let since =
+                environment.topic(named: name).flatMap { members[one.member]?.heldSince[$0.id] } ?? [:]
             return partitions.allSatisfy { since[$0] ?? .max <= one.epoch }
         }
     }

@@ -97,13 +97,13 @@ extension GroupMachine {
             GroupTopic(name: $0.name, id: $0.id, partitionCount: counts[$0.id] ?? 0)
         }
         // A new topic begins a group epoch only when its partitions can be assigned.
-let assignable = topics.filter { $0.partitionCount > 0 }
+        let assignable = topics.filter { $0.partitionCount > 0 }
         let hash = stableHash(assignable.flatMap { Array("\($0.id):\($0.partitionCount),".utf8) })
 
         var metadata = group.metadata
         var records: [ShareGroupRecord] = []
         if isNew || Int64(bitPattern: hash) != metadata.metadataHash {
-// As in consumer groups, the first assignment has epoch 2.
+            // As in consumer groups, the first assignment has epoch 2.
             metadata = ShareGroupMetadataValue(
                 epoch: max(group.bumped.epoch, 2), metadataHash: Int64(bitPattern: hash))
             records.append(.group(metadata))

@@ -30,7 +30,9 @@ struct MemberLoads {
         for (member, metadata) in members.enumerated() {
             let process = processNumbers.number(ExactName(metadata.processID))
             if process == processes.count {
-                let tags = rackTags.prefix(StreamsLimits.clientTagCount).map { key in metadata.clientTags.first { $0.key == key }?.value }
+                let tags = rackTags.prefix(StreamsLimits.clientTagCount).map { key in
+                    metadata.clientTags.first { $0.key == key }?.value
+                }
                 let own = ([metadata.rackID] + tags).map { labelNumbers.number(ExactName($0 ?? "")) }
                 let site = siteNumbers.number(own)
                 if site == labels.count {

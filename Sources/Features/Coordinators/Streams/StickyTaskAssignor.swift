@@ -23,7 +23,10 @@ struct StickyTaskAssignor {
     private var loads: MemberLoads
 
     /// - Returns: the tasks of each member, in the order of `members` and `previous`.
-    static func assign(_ plan: TopologyPlan, to members: [StreamsGroupMemberMetadataValue], previous: [TaskSet], _ settings: StreamsGroupSettings) -> [TaskSet] {
+    static func assign(
+        _ plan: TopologyPlan, to members: [StreamsGroupMemberMetadataValue], previous: [TaskSet],
+        _ settings: StreamsGroupSettings
+    ) -> [TaskSet] {
         var result = [TaskSet](repeating: [], count: members.count)
         guard plan.obstacle == nil, !members.isEmpty else { return result }
         var assignor = Self(plan, previous, MemberLoads(members, rackTags: settings.rackTags))
@@ -43,7 +46,10 @@ struct StickyTaskAssignor {
         for part in plan.topology.parts {
             starts[part.subtopologyID] = entries.count
             for partition in 0..<(plan.taskCounts[part.subtopologyID] ?? 0) {
-                entries.append(Entry(task: StreamsTask(part.subtopologyID, partition), isStateful: !part.stateChangelogTopics.isEmpty))
+                entries.append(
+                    Entry(
+                        task: StreamsTask(part.subtopologyID, partition),
+                        isStateful: !part.stateChangelogTopics.isEmpty))
             }
         }
         for (member, tasks) in previous.enumerated() {
@@ -80,7 +86,9 @@ struct StickyTaskAssignor {
             give(place, to: member)
         }
         // In this order, a member that has too many tasks keeps some of each subtopology.
-        let byPartition = entries.indices.sorted { (entries[$0].task.partition, $0) < (entries[$1].task.partition, $1) }
+        let byPartition = entries.indices.sorted {
+            (entries[$0].task.partition, $0) < (entries[$1].task.partition, $1)
+        }
         for place in byPartition { offer(place, to: entries[place].formerActive) }
         for place in byPartition where entries[place].holders.isEmpty {
             for member in membersWithState(place) { offer(place, to: member) }
@@ -118,7 +126,8 @@ struct StickyTaskAssignor {
         for step in 0..<min(loads.siteCount, Self.comparedSiteCount + holders.count) {
             let site = (place * Self.comparedSiteCount + step) % loads.siteCount
             let overlap = loads.overlap(of: site, with: holders)
-            guard overlap <= best.overlap, let member = loads.idlestMember(ofSite: site, excluded: taken) else { continue }
+            guard overlap <= best.overlap, let member = loads.idlestMember(ofSite: site, excluded: taken)
+            else { continue }
             let load = loads.processLoad(of: member)
             if (overlap, load) < (best.overlap, best.load) { best = (member, overlap, load) }
         }

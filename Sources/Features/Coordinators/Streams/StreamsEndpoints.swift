@@ -9,7 +9,9 @@ struct StreamsEndpoints {
     private var digest: UInt64 = 0
     private var lastRows: (epoch: Int32, rows: [Response.EndpointToPartitions])?
 
-    mutating func replace(_ old: StreamsMember?, with new: StreamsMember?) { digest &+= Self.change(old, new) }
+    mutating func replace(_ old: StreamsMember?, with new: StreamsMember?) {
+        digest &+= Self.change(old, new)
+    }
 
     /// The table's epoch after a member has changed; 0 without endpoints. It is a hash of the content,
     /// because no record has it: a counter would repeat its values under the next coordinator.
@@ -18,7 +20,9 @@ struct StreamsEndpoints {
         return sum == 0 ? 0 : Int32((sum &+ UInt64(bitPattern: plan.topicsHash)) % UInt64(Int32.max)) + 1
     }
 
-    private static func change(_ old: StreamsMember?, _ new: StreamsMember?) -> UInt64 { old == new ? 0 : hash(new) &- hash(old) }
+    private static func change(_ old: StreamsMember?, _ new: StreamsMember?) -> UInt64 {
+        old == new ? 0 : hash(new) &- hash(old)
+    }
 
     private static func hash(_ member: StreamsMember?) -> UInt64 {
         guard let member, let endpoint = member.metadata.userEndpoint else { return 0 }
@@ -34,13 +38,16 @@ struct StreamsEndpoints {
     }
 
     /// The threads of a process share one row, because the Java client keeps only an endpoint's last row.
-    mutating func rows(epoch: Int32, _ plan: TopologyPlan, members: () -> [StreamsMember]) -> [Response.EndpointToPartitions] {
+    mutating func rows(epoch: Int32, _ plan: TopologyPlan, members: () -> [StreamsMember]) -> [Response
+        .EndpointToPartitions]
+    {
         if let lastRows, lastRows.epoch == epoch { return lastRows.rows }
         var served: NameDictionary<(endpoint: Response.Endpoint, tasks: TaskSet)> = [:]
         for member in members() {
             guard let own = member.metadata.userEndpoint else { continue }
             let endpoint = Response.Endpoint(host: own.host, port: own.port)
-            served["\(own.host):\(own.port)", default: (endpoint, [])].tasks.formUnion(member.current.assigned)
+            served["\(own.host):\(own.port)", default: (endpoint, [])].tasks.formUnion(
+                member.current.assigned)
         }
         let inputs = NameDictionary(plan.topology.parts.map { ($0.subtopologyID, $0.inputs) }) { $1 }
         func partitions(_ list: Response.TaskIDs) -> [Response.TopicPartition] {

@@ -73,7 +73,9 @@ final class StreamsGroup: HeartbeatGroup {
     func obstacles(_ plan: TopologyPlan?) -> [StreamsStatus] {
         var found: [StreamsStatus] = []
         if var obstacle = plan?.obstacle {
-            if obstacle.code == .missingInternalTopics, let creationFailure { obstacle.text += " " + creationFailure }
+            if obstacle.code == .missingInternalTopics, let creationFailure {
+                obstacle.text += " " + creationFailure
+            }
             found.append(obstacle)
         }
         if let member = shutdownRequester {
@@ -102,9 +104,12 @@ final class StreamsGroup: HeartbeatGroup {
             topology = value.map { StreamsTopology($0) }
             lastPlan = nil
         case .target(let id, let value):
-            targets[id] = value.map { TaskSet(active: $0.activeTasks, standby: $0.standbyTasks, warmup: $0.warmupTasks) }
+            targets[id] = value.map {
+                TaskSet(active: $0.activeTasks, standby: $0.standbyTasks, warmup: $0.warmupTasks)
+            }
         case .member(let id, let value):
-            replace(id, with: value.map { StreamsMember(metadata: $0, current: members[id]?.current ?? .init()) })
+            replace(
+                id, with: value.map { StreamsMember(metadata: $0, current: members[id]?.current ?? .init()) })
         case .current(let id, let value):
             // After compaction, a member's assignment may precede its metadata.
             guard var member = members[id] ?? (value == nil ? nil : StreamsMember()) else { return }
@@ -152,7 +157,9 @@ final class StreamsGroup: HeartbeatGroup {
 
     func isSubscribed(to topic: String) -> Bool { !isEmpty && topology?.readers[topic] != nil }
 
-    func standing(of member: String) -> (epoch: Int32, isClassic: Bool)? { members[member].map { ($0.current.epoch, false) } }
+    func standing(of member: String) -> (epoch: Int32, isClassic: Bool)? {
+        members[member].map { ($0.current.epoch, false) }
+    }
 
     func hasHeldAll(of one: Committer, in environment: any GroupEnvironment) -> Bool {
         guard let topology, let since = members[one.member]?.current.heldSince else { return false }

@@ -4,9 +4,13 @@ internal import KafkaProtocol
 
 extension StreamsGroupDescribeResponse.DescribedGroup {
     init(_ group: StreamsGroup, _ plan: TopologyPlan?) {
-        self.init(groupID: group.id, groupState: group.state.rawValue, groupEpoch: group.metadata.epoch, assignmentEpoch: group.targetMetadata.assignmentEpoch)
+        self.init(
+            groupID: group.id, groupState: group.state.rawValue, groupEpoch: group.metadata.epoch,
+            assignmentEpoch: group.targetMetadata.assignmentEpoch)
         topology = plan.map { StreamsGroupDescribeResponse.Topology($0) }
-        members = group.members.sorted { $0.key < $1.key }.map { .init($0.key, $0.value, target: group.targets[$0.key] ?? []) }
+        members = group.members.sorted { $0.key < $1.key }.map {
+            .init($0.key, $0.value, target: group.targets[$0.key] ?? [])
+        }
         // The response has no field for statuses. Clients ignore this one while there is no error.
         let reasons = group.isEmpty ? [] : group.obstacles(plan).map(\.text)
         if !reasons.isEmpty { errorMessage = reasons.joined(separator: " ") }
@@ -15,17 +19,22 @@ extension StreamsGroupDescribeResponse.DescribedGroup {
 
 extension StreamsGroupDescribeResponse.Topology {
     fileprivate init(_ plan: TopologyPlan) {
-        func described(_ topic: StreamsGroupTopologyValue.TopicDescription) -> StreamsGroupDescribeResponse.TopicDescription {
+        func described(_ topic: StreamsGroupTopologyValue.TopicDescription)
+            -> StreamsGroupDescribeResponse.TopicDescription
+        {
             let count = plan.obstacle == nil ? plan.partitionCounts[topic.name] : nil
             return .init(
-                name: topic.name, partitions: count ?? topic.partitions, replicationFactor: topic.replicationFactor,
+                name: topic.name, partitions: count ?? topic.partitions,
+                replicationFactor: topic.replicationFactor,
                 topicConfigs: topic.topicConfigs.map { .init(key: $0.key, value: $0.value) })
         }
         self.init(epoch: plan.topology.value.epoch)
         subtopologies = plan.topology.parts.map {
             .init(
-                subtopologyID: $0.subtopologyID, sourceTopics: $0.sourceTopics, repartitionSinkTopics: $0.repartitionSinkTopics,
-                stateChangelogTopics: $0.stateChangelogTopics.map(described), repartitionSourceTopics: $0.repartitionSourceTopics.map(described))
+                subtopologyID: $0.subtopologyID, sourceTopics: $0.sourceTopics,
+                repartitionSinkTopics: $0.repartitionSinkTopics,
+                stateChangelogTopics: $0.stateChangelogTopics.map(described),
+                repartitionSourceTopics: $0.repartitionSourceTopics.map(described))
         }
     }
 }
@@ -33,12 +42,15 @@ extension StreamsGroupDescribeResponse.Topology {
 extension StreamsGroupDescribeResponse.Member {
     fileprivate init(_ id: String, _ member: StreamsMember, target: TaskSet) {
         func described(_ tasks: TaskSet) -> StreamsGroupDescribeResponse.Assignment {
-            .init(activeTasks: tasks.lists(.active), standbyTasks: tasks.lists(.standby), warmupTasks: tasks.lists(.warmup))
+            .init(
+                activeTasks: tasks.lists(.active), standbyTasks: tasks.lists(.standby),
+                warmupTasks: tasks.lists(.warmup))
         }
         let own = member.metadata
         self.init(
             memberID: id, memberEpoch: member.current.epoch, instanceID: own.instanceID, rackID: own.rackID,
-            clientID: own.clientID, clientHost: own.clientHost, topologyEpoch: own.topologyEpoch, processID: own.processID,
+            clientID: own.clientID, clientHost: own.clientHost, topologyEpoch: own.topologyEpoch,
+            processID: own.processID,
             userEndpoint: own.userEndpoint.map { .init(host: $0.host, port: $0.port) },
             clientTags: own.clientTags.map { .init(key: $0.key, value: $0.value) },
             assignment: described(member.current.assigned), targetAssignment: described(target))

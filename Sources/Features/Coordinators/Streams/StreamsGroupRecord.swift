@@ -25,7 +25,9 @@ public enum StreamsGroupRecord: Equatable, Sendable {
 
     var hasValue: Bool {
         switch self {
-        case .group(nil), .member(_, nil), .targetEpoch(nil), .target(_, nil), .current(_, nil), .topology(nil): false
+        case .group(nil), .member(_, nil), .targetEpoch(nil), .target(_, nil), .current(_, nil),
+            .topology(nil):
+            false
         default: true
         }
     }

@@ -17,7 +17,8 @@ public struct StreamsGroupSettings: Hashable, Sendable {
 
     /// The settings on which an assignment depends, as the group's record has them.
     var recorded: [StreamsGroupMetadataValue.KeyValue] {
-        let standbys = StreamsGroupMetadataValue.KeyValue(key: "num.standby.replicas", value: "\(standbyCount)")
+        let standbys = StreamsGroupMetadataValue.KeyValue(
+            key: "num.standby.replicas", value: "\(standbyCount)")
         if rackTags.isEmpty { return [standbys] }
         return [standbys, .init(key: "rack.aware.assignment.tags", value: rackTags.joined(separator: ","))]
     }

@@ -42,20 +42,23 @@ final class StreamsGroups {
 
     /// - Parameter rival: the group of another type that has the same ID, if any.
     func heartbeat(
-        _ request: StreamsGroupHeartbeatRequest, _ caller: GroupCaller, rival: Rival?, _ now: CoordinatorMoment,
+        _ request: StreamsGroupHeartbeatRequest, _ caller: GroupCaller, rival: Rival?,
+        _ now: CoordinatorMoment,
         _ effects: inout GroupMachine.Effects, workCount: inout Int
     ) -> GroupResponse {
         let id = request.groupID
         do throws(GroupRefusal) {
             try request.validate()
-            guard let group = all[id] ?? (request.isJoining && rival != .lasting ? StreamsGroup(id) : nil) else {
+            guard let group = all[id] ?? (request.isJoining && rival != .lasting ? StreamsGroup(id) : nil)
+            else {
                 throw Self.notFound(id, rival)
             }
             if request.memberEpoch < 0 {
                 effects.records += try leave(request, group).map { .streams(id, $0) }
                 return .streamsHeartbeat(.init(member: request.memberID, epoch: request.memberEpoch))
             }
-            var step = try StreamsHeartbeat(request, in: group, environment.streamsSettings(of: id), environment)
+            var step = try StreamsHeartbeat(
+                request, in: group, environment.streamsSettings(of: id), environment)
             let response = step.run(caller, now)
             workCount += step.workCount + step.plan.partitionCounts.count
             if all[id] == nil { unrecorded = group }
@@ -74,14 +77,20 @@ final class StreamsGroups {
     enum Rival { case emptyClassic, lasting }
 
     private static func notFound(_ id: String, _ rival: Rival?) -> GroupRefusal {
-        GroupRefusal(.groupIDNotFound, rival == nil ? "Group \(id) not found." : "Group \(id) is not a streams group.")
+        GroupRefusal(
+            .groupIDNotFound, rival == nil ? "Group \(id) not found." : "Group \(id) is not a streams group.")
     }
 
-    private func leave(_ request: StreamsGroupHeartbeatRequest, _ group: StreamsGroup) throws(GroupRefusal) -> [StreamsGroupRecord] {
+    private func leave(_ request: StreamsGroupHeartbeatRequest, _ group: StreamsGroup) throws(GroupRefusal)
+        -> [StreamsGroupRecord]
+    {
         // The request also counts if its sender has just been removed.
-        if request.shutdownApplication, !group.isEmpty { group.shutdownRequester = group.shutdownRequester ?? request.memberID }
+        if request.shutdownApplication, !group.isEmpty {
+            group.shutdownRequester = group.shutdownRequester ?? request.memberID
+        }
         let id = try StreamsHeartbeat.identify(request, in: group)
-        guard request.memberEpoch == ConsumerMember.pausingEpoch, var current = group.members[id]?.current else {
+        guard request.memberEpoch == ConsumerMember.pausingEpoch, var current = group.members[id]?.current
+        else {
             return group.removal(of: [id])
         }
         // A static member keeps its tasks until it returns or its session ends.
@@ -101,9 +110,12 @@ final class StreamsGroups {
         return all.values.compactMap { group in
             let state = group.state
             // Kafka's filter spells this state differently from its responses.
-            let isWanted = states.contains(state.rawValue.lowercased()) || state == .notReady && states.contains("not_ready")
+            let isWanted =
+                states.contains(state.rawValue.lowercased())
+                || state == .notReady && states.contains("not_ready")
             guard states.isEmpty || isWanted else { return nil }
-            return .init(groupID: group.id, protocolType: Self.type, groupState: state.rawValue, groupType: Self.type)
+            return .init(
+                groupID: group.id, protocolType: Self.type, groupState: state.rawValue, groupType: Self.type)
         }
     }
 
@@ -124,13 +136,15 @@ final class StreamsGroups {
     private func restartDeadlines(of id: String, in group: StreamsGroup, _ now: CoordinatorMoment) {
         guard let member = group.members[id] else { return }
         let timeout = Int64(max(member.metadata.rebalanceTimeoutMilliseconds, 0))
-        group.sessions[id, default: .init()].revocationDeadline = member.current.revoking.isEmpty ? .max : now.deadline(after: timeout)
+        group.sessions[id, default: .init()].revocationDeadline =
+            member.current.revoking.isEmpty ? .max : now.deadline(after: timeout)
         extendSession(of: id, in: group, now)
     }
 
     private func extendSession(of id: String, in group: StreamsGroup, _ now: CoordinatorMoment) {
         guard group.members[id] != nil else { return }
-        group.sessions[id, default: .init()].heartbeatDeadline = now.deadline(after: environment.streamsSettings(of: group.id).session)
+        group.sessions[id, default: .init()].heartbeatDeadline = now.deadline(
+            after: environment.streamsSettings(of: group.id).session)
         wake(group, at: group.sessions[id]?.deadline)
     }
 
@@ -144,7 +158,8 @@ final class StreamsGroups {
 
     /// Removes the overdue members of one group.
     /// - Returns: false if no timer was due.
-    func expire(_ now: CoordinatorMoment, _ effects: inout GroupMachine.Effects, workCount: inout Int) -> Bool {
+    func expire(_ now: CoordinatorMoment, _ effects: inout GroupMachine.Effects, workCount: inout Int) -> Bool
+    {
         guard let due = timers.takeDue(now.monotonicMilliseconds) else { return false }
         guard let group = all[due.element], group.timer == due.deadline else { return true }
         workCount += group.sessions.count

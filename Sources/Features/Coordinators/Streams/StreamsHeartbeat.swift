@@ -18,7 +18,10 @@ struct StreamsHeartbeat {
     private(set) var records: [StreamsGroupRecord] = []
     private(set) var workCount = 0
 
-    init(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup, _ settings: StreamsGroupSettings, _ environment: any GroupEnvironment) throws(GroupRefusal) {
+    init(
+        _ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup, _ settings: StreamsGroupSettings,
+        _ environment: any GroupEnvironment
+    ) throws(GroupRefusal) {
         self.request = request
         self.group = group
         self.settings = settings
@@ -42,7 +45,9 @@ struct StreamsHeartbeat {
     // MARK: Checks
 
     /// Returns the ID under which the group knows the sender, or the sender's own if it is new.
-    static func identify(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup) throws(GroupRefusal) -> String {
+    static func identify(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup) throws(GroupRefusal)
+        -> String
+    {
         let id = request.memberID
         guard let instance = request.instanceID, let holder = group.staticMembers[instance] else {
             if request.isJoining || request.instanceID == nil && group.members[id] != nil { return id }
@@ -51,32 +56,44 @@ struct StreamsHeartbeat {
         if ExactName(holder) == ExactName(id) { return id }
         let isReleased = group.members[holder]?.current.epoch == ConsumerMember.pausingEpoch
         if request.isJoining, isReleased, group.members[id] == nil { return holder }
-        throw GroupRefusal(request.isJoining ? .unreleasedInstanceID : .fencedInstanceID, "Instance ID \(instance) belongs to member \(holder).")
+        throw GroupRefusal(
+            request.isJoining ? .unreleasedInstanceID : .fencedInstanceID,
+            "Instance ID \(instance) belongs to member \(holder).")
     }
 
     /// Returns the request's topology if it replaces the group's.
-    private static func newTopology(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup) throws(GroupRefusal) -> StreamsTopology? {
+    private static func newTopology(_ request: StreamsGroupHeartbeatRequest, in group: StreamsGroup)
+        throws(GroupRefusal) -> StreamsTopology?
+    {
         guard let sent = request.topology.map({ StreamsTopology($0) }) else { return nil }
         if let defect = sent.defect { throw GroupRefusal(.streamsInvalidTopology, defect) }
         if sent.value == group.topology?.value { return nil }
         guard let stored = group.topology, !group.isEmpty else { return sent }
         if sent.value.epoch < stored.value.epoch { return nil }
-        throw GroupRefusal(.invalidRequest, "The group's members run another topology. Stop them all, and wait until the group is empty.")
+        throw GroupRefusal(
+            .invalidRequest,
+            "The group's members run another topology. Stop them all, and wait until the group is empty.")
     }
 
     private func checkJoin() throws(GroupRefusal) {
-        if plan.isInvalid, let obstacle = plan.obstacle { throw GroupRefusal(.streamsInvalidTopology, obstacle.text) }
+        if plan.isInvalid, let obstacle = plan.obstacle {
+            throw GroupRefusal(.streamsInvalidTopology, obstacle.text)
+        }
         if former == nil, group.members.count >= settings.maximumSize {
-            throw GroupRefusal(.groupMaxSizeReached, "The streams group has reached its maximum size of \(settings.maximumSize).")
+            throw GroupRefusal(
+                .groupMaxSizeReached,
+                "The streams group has reached its maximum size of \(settings.maximumSize).")
         }
     }
 
     private func checkEpochAndTasks() throws(GroupRefusal) {
         let (epoch, current) = (request.memberEpoch, member.current)
         let foreign = owned?.filter { !current.holds($0) }
-        let hasMissedResponse = epoch < current.epoch && epoch == current.previousEpoch && foreign?.isEmpty == true
+        let hasMissedResponse =
+            epoch < current.epoch && epoch == current.previousEpoch && foreign?.isEmpty == true
         guard epoch == current.epoch || hasMissedResponse else {
-            throw GroupRefusal(.fencedMemberEpoch, "The member's epoch is \(current.epoch), not \(epoch). It must rejoin.")
+            throw GroupRefusal(
+                .fencedMemberEpoch, "The member's epoch is \(current.epoch), not \(epoch). It must rejoin.")
         }
         if plan.obstacle == nil, foreign?.allSatisfy({ plan.contains($0.task) }) == false {
             throw GroupRefusal(.invalidRequest, "The member reports a task that the topology does not have.")
@@ -87,15 +104,20 @@ struct StreamsHeartbeat {
 
     mutating func run(_ caller: GroupCaller, _ now: CoordinatorMoment) -> StreamsGroupHeartbeatResponse {
         if group.isEmpty { group.endOfInitialDelay = now.deadline(after: settings.initialDelay) }
-        if request.shutdownApplication { group.shutdownRequester = group.shutdownRequester ?? request.memberID }
+        if request.shutdownApplication {
+            group.shutdownRequester = group.shutdownRequester ?? request.memberID
+        }
         member.metadata.update(request, caller)
         let (own, latest) = (member.metadata.topologyEpoch, plan.topology.value.epoch)
         if own < latest {
-            statuses.append(StreamsStatus(.staleTopology, "The member has topology epoch \(own), the group \(latest)."))
+            statuses.append(
+                StreamsStatus(.staleTopology, "The member has topology epoch \(own), the group \(latest)."))
         }
         let epoch = updateGroupEpoch()
         if isSuccessor { records += StreamsGroupRecord.removal(of: formerID) }
-        if isSuccessor || member.metadata != former?.metadata { records.append(.member(request.memberID, member.metadata)) }
+        if isSuccessor || member.metadata != former?.metadata {
+            records.append(.member(request.memberID, member.metadata))
+        }
         if isSuccessor { record(target, for: request.memberID) }
         if epoch > targetEpoch {
             if let reason = reasonToWait(now) {
@@ -143,18 +165,22 @@ struct StreamsHeartbeat {
         let all = members.sorted { ExactName($0.key) < ExactName($1.key) }
         var previous = group.targets
         if isSuccessor { previous[request.memberID] = target }
-        let targets = StickyTaskAssignor.assign(plan, to: all.map(\.value.metadata), previous: all.map { previous[$0.key] ?? [] }, settings)
+        let targets = StickyTaskAssignor.assign(
+            plan, to: all.map(\.value.metadata), previous: all.map { previous[$0.key] ?? [] }, settings)
         for (id, tasks) in zip(all.map(\.key), targets) {
             if tasks != previous[id] { record(tasks, for: id) }
             if ExactName(id) == ExactName(request.memberID) { target = tasks }
             workCount += 1 + tasks.count
         }
         targetEpoch = epoch
-        records.append(.targetEpoch(.init(assignmentEpoch: epoch, assignmentTimestamp: now.wallClockMilliseconds)))
+        records.append(
+            .targetEpoch(.init(assignmentEpoch: epoch, assignmentTimestamp: now.wallClockMilliseconds)))
     }
 
     private mutating func record(_ tasks: TaskSet, for id: String) {
-        let value = StreamsGroupTargetAssignmentMemberValue(activeTasks: tasks.lists(.active), standbyTasks: tasks.lists(.standby), warmupTasks: tasks.lists(.warmup))
+        let value = StreamsGroupTargetAssignmentMemberValue(
+            activeTasks: tasks.lists(.active), standbyTasks: tasks.lists(.standby),
+            warmupTasks: tasks.lists(.warmup))
         records.append(.target(member: id, value))
     }
 
@@ -179,7 +205,9 @@ struct StreamsHeartbeat {
         let (id, assigned) = (request.memberID, member.current.assigned)
         var response = StreamsGroupHeartbeatResponse(member: id, epoch: member.current.epoch)
         response.heartbeatIntervalMilliseconds = Int32(clamping: settings.heartbeat)
-        response.status = (statuses + group.obstacles(plan)).map { .init(statusCode: $0.code.rawValue, statusDetail: $0.text) }
+        response.status = (statuses + group.obstacles(plan)).map {
+            .init(statusCode: $0.code.rawValue, statusDetail: $0.text)
+        }
         let isNews = request.isJoining || assigned != former?.current.assigned
         if isNews || owned != nil { group.sessions[id]?.isConfirmed = !isNews && owned == assigned }
         if group.sessions[id]?.isConfirmed != true {

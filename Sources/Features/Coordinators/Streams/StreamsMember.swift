@@ -30,12 +30,15 @@ struct TaskAssignment: Equatable {
         epoch = value.memberEpoch
         previousEpoch = value.previousMemberEpoch
         assigned = TaskSet(active: value.activeTasks, standby: value.standbyTasks, warmup: value.warmupTasks)
-        revoking = TaskSet(active: value.activeTasksPendingRevocation, standby: value.standbyTasksPendingRevocation, warmup: value.warmupTasksPendingRevocation)
+        revoking = TaskSet(
+            active: value.activeTasksPendingRevocation, standby: value.standbyTasksPendingRevocation,
+            warmup: value.warmupTasksPendingRevocation)
         state = State(rawValue: value.state) ?? .unreleased
         for list in value.activeTasks + value.activeTasksPendingRevocation {
             let epochs = list.assignmentEpochs ?? []
             for (place, partition) in list.partitions.enumerated() {
-                heldSince[StreamsTask(list.subtopologyID, partition)] = place < epochs.count ? epochs[place] : epoch
+                heldSince[StreamsTask(list.subtopologyID, partition)] =
+                    place < epochs.count ? epochs[place] : epoch
             }
         }
     }
@@ -44,14 +47,18 @@ struct TaskAssignment: Equatable {
         typealias List = StreamsGroupCurrentMemberAssignmentValue.TaskIDs
         func dated(_ list: List) -> List {
             var result = list
-            result.assignmentEpochs = list.partitions.map { heldSince[StreamsTask(list.subtopologyID, $0)] ?? epoch }
+            result.assignmentEpochs = list.partitions.map {
+                heldSince[StreamsTask(list.subtopologyID, $0)] ?? epoch
+            }
             return result
         }
         return StreamsGroupCurrentMemberAssignmentValue(
             memberEpoch: epoch, previousMemberEpoch: previousEpoch, state: state.rawValue,
             activeTasks: assigned.lists(.active).map(dated), standbyTasks: assigned.lists(.standby),
-            warmupTasks: assigned.lists(.warmup), activeTasksPendingRevocation: revoking.lists(.active).map(dated),
-            standbyTasksPendingRevocation: revoking.lists(.standby), warmupTasksPendingRevocation: revoking.lists(.warmup))
+            warmupTasks: assigned.lists(.warmup),
+            activeTasksPendingRevocation: revoking.lists(.active).map(dated),
+            standbyTasksPendingRevocation: revoking.lists(.standby),
+            warmupTasksPendingRevocation: revoking.lists(.warmup))
     }
 
     func holds(_ one: TaskCopy) -> Bool { assigned.contains(one) || revoking.contains(one) }
@@ -62,7 +69,9 @@ struct TaskAssignment: Equatable {
     /// the target's epoch, and each new task as soon as that is free.
     ///
     /// - Parameter owned: the tasks that the member runs; nil if it has not reported them.
-    mutating func reconcile(to target: TaskSet, epoch targetEpoch: Int32, owned: TaskSet?, isFree: (TaskCopy) -> Bool) {
+    mutating func reconcile(
+        to target: TaskSet, epoch targetEpoch: Int32, owned: TaskSet?, isFree: (TaskCopy) -> Bool
+    ) {
         func mayRun(anyOf tasks: TaskSet) -> Bool { !tasks.isEmpty && owned?.isDisjoint(with: tasks) != true }
         if isReconciled(to: targetEpoch) || mayRun(anyOf: revoking) { return }
         // The new epoch fences late commits for the tasks that the member has just released.
@@ -93,13 +102,19 @@ extension StreamsGroupMemberMetadataValue {
         clientHost = caller.clientHost
         rackID = request.rackID ?? rackID
         processID = request.processID ?? processID
-        if request.rebalanceTimeoutMilliseconds >= 0 { rebalanceTimeoutMilliseconds = request.rebalanceTimeoutMilliseconds }
-        if let endpoint = request.userEndpoint { userEndpoint = .init(host: endpoint.host, port: endpoint.port) }
+        if request.rebalanceTimeoutMilliseconds >= 0 {
+            rebalanceTimeoutMilliseconds = request.rebalanceTimeoutMilliseconds
+        }
+        if let endpoint = request.userEndpoint {
+            userEndpoint = .init(host: endpoint.host, port: endpoint.port)
+        }
         if let tags = request.clientTags {
             clientTags = tags.sorted { $0.key < $1.key }.map { .init(key: $0.key, value: $0.value) }
         }
     }
 
     /// The fields whose change needs a new assignment.
-    var placement: Self { Self(rackID: rackID, topologyEpoch: topologyEpoch, processID: processID, clientTags: clientTags) }
+    var placement: Self {
+        Self(rackID: rackID, topologyEpoch: topologyEpoch, processID: processID, clientTags: clientTags)
+    }
 }

@@ -14,23 +14,34 @@ extension StreamsGroupHeartbeatRequest {
         func require(_ holds: Bool, _ message: @autoclosure () -> String) throws(GroupRefusal) {
             if !holds { throw GroupRefusal(.invalidRequest, message()) }
         }
-        let names: [(String, String?)] = [("group", groupID), ("member", memberID), ("instance", instanceID), ("rack", rackID)]
+        let names: [(String, String?)] = [
+            ("group", groupID), ("member", memberID), ("instance", instanceID), ("rack", rackID),
+        ]
         for (kind, id) in names { try require(id != "", "The \(kind) ID is empty.") }
         try require(memberEpoch >= ConsumerMember.pausingEpoch, "The member epoch \(memberEpoch) is invalid.")
-        try require(memberEpoch != ConsumerMember.pausingEpoch || instanceID != nil, "A member that leaves temporarily needs an instance ID.")
+        try require(
+            memberEpoch != ConsumerMember.pausingEpoch || instanceID != nil,
+            "A member that leaves temporarily needs an instance ID.")
 
         let tags = clientTags ?? []
-        try require(tags.count <= StreamsLimits.clientTagCount, "A member can have at most \(StreamsLimits.clientTagCount) client tags.")
+        try require(
+            tags.count <= StreamsLimits.clientTagCount,
+            "A member can have at most \(StreamsLimits.clientTagCount) client tags.")
         var texts: [String] = [memberID, instanceID, rackID, processID, userEndpoint?.host].compactMap { $0 }
         for tag in tags { texts += [tag.key, tag.value] }
-        try require(texts.allSatisfy { $0.utf8.count <= StreamsLimits.textByteCount }, "An ID, host or tag of the member is longer than \(StreamsLimits.textByteCount) bytes.")
+        try require(
+            texts.allSatisfy { $0.utf8.count <= StreamsLimits.textByteCount },
+            "An ID, host or tag of the member is longer than \(StreamsLimits.textByteCount) bytes.")
         try require(NameSet(tags.map(\.key)).count == tags.count, "A client tag is given twice.")
 
         let lists: [[TaskIDs]] = [activeTasks, standbyTasks, warmupTasks].compactMap { $0 }
         try require(lists.isEmpty || lists.count == 3, "A heartbeat has all three lists of tasks, or none.")
         let count: Int = lists.joined().reduce(0) { $0 + max($1.partitions.count, 1) }
-        try require(count <= StreamsLimits.taskCount, "A member can run at most \(StreamsLimits.taskCount) tasks.")
-        try require(lists.joined().allSatisfy { $0.subtopologyID.utf8.count <= StreamsLimits.subtopologyIDByteCount }, "The subtopology ID of a task is too long.")
+        try require(
+            count <= StreamsLimits.taskCount, "A member can run at most \(StreamsLimits.taskCount) tasks.")
+        try require(
+            lists.joined().allSatisfy { $0.subtopologyID.utf8.count <= StreamsLimits.subtopologyIDByteCount },
+            "The subtopology ID of a task is too long.")
         guard isJoining else { return try require(topology == nil, "Only a join can have a topology.") }
         try require(rebalanceTimeoutMilliseconds >= 0, "A join needs a rebalance time-out.")
         try require(!lists.isEmpty && count == 0, "A join needs three empty lists of tasks.")
@@ -63,7 +74,9 @@ extension StreamsGroupHeartbeatRequest.Topology {
             for name in part.sourceTopics + part.repartitionSinkTopics { byteCount += name.utf8.count + 2 }
             for topic in part.repartitionSourceTopics + part.stateChangelogTopics {
                 byteCount += topic.name.utf8.count + 10
-                for entry in topic.topicConfigs { byteCount += entry.key.utf8.count + entry.value.utf8.count + 3 }
+                for entry in topic.topicConfigs {
+                    byteCount += entry.key.utf8.count + entry.value.utf8.count + 3
+                }
             }
             if byteCount > StreamsLimits.topologyByteCount {
                 return "The topology is larger than \(StreamsLimits.topologyByteCount >> 10) KiB."

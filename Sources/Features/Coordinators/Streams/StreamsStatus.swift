@@ -19,7 +19,9 @@ struct StreamsStatus: Error {
 extension StreamsGroupHeartbeatResponse {
     /// A response without tasks and endpoints. They are null, because empty lists would take them away.
     public static func bare(_ code: ErrorCode, _ message: String? = nil) -> Self {
-        Self(errorCode: code, errorMessage: message, status: [], activeTasks: nil, standbyTasks: nil, warmupTasks: nil, partitionsByUserEndpoint: nil)
+        Self(
+            errorCode: code, errorMessage: message, status: [], activeTasks: nil, standbyTasks: nil,
+            warmupTasks: nil, partitionsByUserEndpoint: nil)
     }
 
     init(member: String, epoch: Int32) {
@@ -31,7 +33,8 @@ extension StreamsGroupHeartbeatResponse {
     /// Adds a reason to the status about missing internal topics, unless the coordinator has known it.
     public mutating func explainMissingTopics(_ reason: String) {
         let place = status?.firstIndex {
-            $0.statusCode == StreamsStatus.Code.missingInternalTopics.rawValue && !$0.statusDetail.hasSuffix(reason)
+            $0.statusCode == StreamsStatus.Code.missingInternalTopics.rawValue
+                && !$0.statusDetail.hasSuffix(reason)
         }
         if let place { status?[place].statusDetail += " " + reason }
     }

@@ -38,7 +38,9 @@ struct StreamsTopology {
     }
 
     init(_ sent: StreamsGroupHeartbeatRequest.Topology) {
-        func stored(_ topic: StreamsGroupHeartbeatRequest.TopicDescription) -> StreamsGroupTopologyValue.TopicDescription {
+        func stored(_ topic: StreamsGroupHeartbeatRequest.TopicDescription)
+            -> StreamsGroupTopologyValue.TopicDescription
+        {
             .init(
                 name: topic.name, partitions: topic.partitions, replicationFactor: topic.replicationFactor,
                 topicConfigs: topic.topicConfigs.map { .init(key: $0.key, value: $0.value) })
@@ -81,7 +83,9 @@ struct StreamsTopology {
 extension StreamsGroupTopologyValue.Subtopology {
     var inputs: [String] { sourceTopics + repartitionSourceTopics.map(\.name) }
 
-    var internalTopics: [StreamsGroupTopologyValue.TopicDescription] { repartitionSourceTopics + stateChangelogTopics }
+    var internalTopics: [StreamsGroupTopologyValue.TopicDescription] {
+        repartitionSourceTopics + stateChangelogTopics
+    }
 
     fileprivate var defect: String? {
         if subtopologyID.utf8.count > StreamsLimits.subtopologyIDByteCount {
@@ -102,7 +106,8 @@ extension StreamsGroupTopologyValue.Subtopology {
         }
         for group in copartitionGroups {
             guard group.sourceTopics.allSatisfy({ sourceTopics.indices.contains(Int($0)) }),
-                group.repartitionSourceTopics.allSatisfy({ repartitionSourceTopics.indices.contains(Int($0)) })
+                group.repartitionSourceTopics.allSatisfy({ repartitionSourceTopics.indices.contains(Int($0)) }
+                )
             else { return "has a copartition group with a topic that it does not read" }
         }
         return nil
@@ -110,5 +115,7 @@ extension StreamsGroupTopologyValue.Subtopology {
 }
 
 extension String {
-    fileprivate var shortened: String { String(decoding: utf8.prefix(StreamsLimits.subtopologyIDByteCount), as: UTF8.self) }
+    fileprivate var shortened: String {
+        String(decoding: utf8.prefix(StreamsLimits.subtopologyIDByteCount), as: UTF8.self)
+    }
 }

@@ -49,7 +49,9 @@ struct TopologyPlan {
         throw StreamsStatus(.wrongPartitionCounts, reason)
     }
 
-    private func largestCount(of names: [String]) -> Int32 { names.compactMap { partitionCounts[$0] }.max() ?? 0 }
+    private func largestCount(of names: [String]) -> Int32 {
+        names.compactMap { partitionCounts[$0] }.max() ?? 0
+    }
 
     /// A repartition topic without a stated count gets that of the largest input of its writer.
     private mutating func sizeInputs() throws(StreamsStatus) {
@@ -66,7 +68,8 @@ struct TopologyPlan {
         for place in topology.flow {
             let count = largestCount(of: topology.parts[place].inputs)
             for name in topology.parts[place].repartitionSinkTopics where partitionCounts[name] == nil {
-                partitionCounts[name] = existingCounts[name].flatMap { derivable.contains($0) ? $0 : nil } ?? count
+                partitionCounts[name] =
+                    existingCounts[name].flatMap { derivable.contains($0) ? $0 : nil } ?? count
             }
         }
     }
@@ -86,7 +89,9 @@ struct TopologyPlan {
             }
         }
         for names in groups {
-            guard let other = names.first(where: { partitionCounts[$0] != partitionCounts[names[0]] }) else { continue }
+            guard let other = names.first(where: { partitionCounts[$0] != partitionCounts[names[0]] }) else {
+                continue
+            }
             let sizes = [names[0], other].map { "\($0) has \(partitionCounts[$0] ?? 0)" }
             throw StreamsStatus(
                 .wrongPartitionCounts,
@@ -111,7 +116,8 @@ struct TopologyPlan {
             try reject("The topology has \(tasks) tasks; the limit is \(StreamsLimits.taskCount).")
         }
         if partitions > StreamsLimits.partitionCount {
-            try reject("The topology has \(partitions) partitions; the limit is \(StreamsLimits.partitionCount).")
+            try reject(
+                "The topology has \(partitions) partitions; the limit is \(StreamsLimits.partitionCount).")
         }
     }
 
@@ -130,7 +136,9 @@ struct TopologyPlan {
         }
         if missing.isEmpty { return }
         missingTopics = missing.values.sorted { $0.name < $1.name }
-        throw StreamsStatus(.missingInternalTopics, "Internal topics do not exist: \(Self.listed(missingTopics.map(\.name))).")
+        throw StreamsStatus(
+            .missingInternalTopics, "Internal topics do not exist: \(Self.listed(missingTopics.map(\.name)))."
+        )
     }
 
     private static func listed(_ names: [String]) -> String {

@@ -59,7 +59,9 @@ enum GroupHandlers {
     }
 
     /// Logs the refusal of a heartbeat, unless it is a usual one.
-    static func noteHeartbeat(of group: String, _ code: ErrorCode, _ reason: String?, _ context: RequestContext) {
+    static func noteHeartbeat(
+        of group: String, _ code: ErrorCode, _ reason: String?, _ context: RequestContext
+    ) {
         guard isWorthALine(code) else { return }
         context.logRefusal("heartbeat refused") {
             [LogField("group", group), LogField("error", code), LogField("reason", reason ?? "")]
@@ -95,13 +97,16 @@ enum GroupHandlers {
 
     /// The coordinator calls the result on its own lane. It reads that lane's ACLs, because the coordinator
     /// keeps the answers until those change, and the connection's lane may be behind.
-    private static func topicPermission(in group: String, _ context: RequestContext) -> (@Sendable (String) -> Bool)? {
+    private static func topicPermission(in group: String, _ context: RequestContext) -> (
+        @Sendable (String) -> Bool
+    )? {
         guard let policy = context.broker.accessPolicy,
             let partition = context.groups.partition(of: group)
         else { return nil }
         return { [owner = context.broker.owner(of: partition), caller = context.caller] topic in
             owner.core.metadata.accessControl.list.allows(
-                .describe, on: .topic, topic, to: caller.principal, former: caller.formerPrincipal, from: caller.host, policy)
+                .describe, on: .topic, topic, to: caller.principal, former: caller.formerPrincipal,
+                from: caller.host, policy)
         }
     }
 

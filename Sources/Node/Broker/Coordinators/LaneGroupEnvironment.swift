@@ -41,7 +41,9 @@ final class LaneGroupEnvironment: GroupEnvironment {
     }
 
     func streamsSettings(of group: String) -> StreamsGroupSettings {
-        let (own, broker) = (core.metadata.configurations[ConfigurationResource(.group, group)], core.settings)
+        let (own, broker) = (
+            core.metadata.configurations[ConfigurationResource(.group, group)], core.settings
+        )
         var settings = StreamsGroupSettings()
         settings.session = GroupSetting.streamsSession.number(in: own, broker)
         settings.heartbeat = GroupSetting.streamsHeartbeat.number(in: own, broker)

@@ -29,12 +29,17 @@ enum StreamsGroupHandlers {
     private static func heartbeat(_ request: StreamsGroupHeartbeatRequest, _ context: RequestContext) {
         let group = request.groupID
         func respond(_ response: StreamsGroupHeartbeatResponse, reason: String? = nil) {
-            GroupHandlers.noteHeartbeat(of: group, response.errorCode, reason ?? response.errorMessage, context)
+            GroupHandlers.noteHeartbeat(
+                of: group, response.errorCode, reason ?? response.errorMessage, context)
             context.respond(response)
         }
         guard context.allows(.read, .group, group) else { return respond(.bare(.groupAuthorizationFailed)) }
-        if let advice = adviceIfOff(context.core) { return respond(.bare(.unsupportedVersion), reason: advice) }
-        if let topology = request.topology, let refusal = refusal(of: topology, context) { return respond(refusal) }
+        if let advice = adviceIfOff(context.core) {
+            return respond(.bare(.unsupportedVersion), reason: advice)
+        }
+        if let topology = request.topology, let refusal = refusal(of: topology, context) {
+            return respond(refusal)
+        }
         context.groups.ask(group, .streamsHeartbeat(request, context.groupCaller)) { answer in
             guard case .streamsHeartbeat(var response, let missing) = answer else { return }
             let creation = context.broker.service(GroupService.self).streamsTopics
@@ -45,7 +50,9 @@ enum StreamsGroupHandlers {
         }
     }
 
-    private static func refusal(of topology: StreamsGroupHeartbeatRequest.Topology, _ context: RequestContext) -> StreamsGroupHeartbeatResponse? {
+    private static func refusal(of topology: StreamsGroupHeartbeatRequest.Topology, _ context: RequestContext)
+        -> StreamsGroupHeartbeatResponse?
+    {
         if let problem = topology.sizeProblem { return .bare(.streamsInvalidTopology, problem) }
         let names = topology.topicNames.sorted()
         if let name = names.first(where: { !LogLayout.isValidTopic($0) }) {
@@ -65,11 +72,14 @@ enum StreamsGroupHandlers {
     private static func describe(_ request: StreamsGroupDescribeRequest, _ context: RequestContext) {
         // A description can be large, so a repeated ID gets only one.
         var seen: NameSet = []
-        gatherAnswers(to: request.groupIDs.filter { seen.insert($0).inserted }) { (id, done: @escaping (Described) -> Void) in
+        gatherAnswers(to: request.groupIDs.filter { seen.insert($0).inserted }) {
+            (id, done: @escaping (Described) -> Void) in
             guard context.allows(.describe, .group, id) else {
                 return done(Described(errorCode: .groupAuthorizationFailed, groupID: id))
             }
-            if adviceIfOff(context.core) != nil { return done(Described(errorCode: .unsupportedVersion, groupID: id)) }
+            if adviceIfOff(context.core) != nil {
+                return done(Described(errorCode: .unsupportedVersion, groupID: id))
+            }
             context.groups.ask(id, .describeStreams(group: id)) { answer in
                 guard case .describeStreams(var group) = answer else { return }
                 guard mayDescribeTopics(of: group, context) else {

@@ -18,7 +18,9 @@ final class StreamsTopicCreation: @unchecked Sendable {
     private static let partitionsPerAttempt = 5_000
 
     /// - Returns: the reason, if the caller may not create all topics. None is created then.
-    func start(_ topics: [StreamsGroupTopologyValue.TopicDescription], of group: String, _ context: RequestContext) -> String? {
+    func start(
+        _ topics: [StreamsGroupTopologyValue.TopicDescription], of group: String, _ context: RequestContext
+    ) -> String? {
         if !context.allowsOnCluster(.create, isNoted: false),
             let topic = topics.first(where: { !context.allows(.create, .topic, $0.name) })
         {
@@ -55,13 +57,18 @@ final class StreamsTopicCreation: @unchecked Sendable {
         return CreateTopics(topics: chosen)
     }
 
-    private func finish(_ result: Result<[CreateTopics.TopicOutcome], CommandRefusal>, of group: String, _ context: RequestContext) {
+    private func finish(
+        _ result: Result<[CreateTopics.TopicOutcome], CommandRefusal>, of group: String,
+        _ context: RequestContext
+    ) {
         guard let failure = Self.failure(in: result) else {
             busyGroups.remove(group)
             return
         }
         Self.report(failure, of: group, context)
-        context.core.lane.schedule(afterMilliseconds: Self.retryMilliseconds) { [self] in busyGroups.remove(group) }
+        context.core.lane.schedule(afterMilliseconds: Self.retryMilliseconds) { [self] in
+            busyGroups.remove(group)
+        }
     }
 
     private static func failure(in result: Result<[CreateTopics.TopicOutcome], CommandRefusal>) -> String? {
@@ -77,7 +84,9 @@ final class StreamsTopicCreation: @unchecked Sendable {
     @discardableResult
     private static func report(_ failure: String, of group: String, _ context: RequestContext) -> String {
         let reason = "They cannot be created: " + String(decoding: failure.utf8.prefix(1_000), as: UTF8.self)
-        context.logRefusal("topic not created", .warn) { [LogField("group", group), LogField("reason", failure)] }
+        context.logRefusal("topic not created", .warn) {
+            [LogField("group", group), LogField("reason", failure)]
+        }
         context.groups.ask(group, .streamsTopicFailure(group: group, reason: reason)) { _ in }
         return reason
     }

@@ -175,7 +175,9 @@ enum ConfigurationHandlers {
         }
     }
 
-    private static func synonym(_ one: SettingReport.Synonym) -> DescribeConfigsResponse.DescribeConfigsSynonym {
+    private static func synonym(_ one: SettingReport.Synonym)
+        -> DescribeConfigsResponse.DescribeConfigsSynonym
+    {
         .init(name: one.name, value: one.value, source: one.source.rawValue)
     }
 

@@ -170,7 +170,8 @@ enum LogDirectoryHandlers {
                 ($0.partition.topic, $0.partition.partition) < ($1.partition.topic, $1.partition.partition)
             }
         context.broker.gather(wishes, partition: { $0.partition }, lost: ErrorCode.replicaNotAvailable) {
-            broker, wish in move(wish, broker)
+            broker, wish in
+            move(wish, broker)
         } done: { errors in
             whenDurable(wishes, errors, context) { answer(wishes, $0, context) }
         }

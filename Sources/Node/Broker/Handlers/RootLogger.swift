@@ -37,7 +37,9 @@ struct RootLogger {
     }
 
     /// Changes nothing unless all changes are valid.
-    func apply(_ changes: [IncrementalAlterConfigsRequest.AlterableConfig], isDraft: Bool) throws(CommandRefusal) {
+    func apply(_ changes: [IncrementalAlterConfigsRequest.AlterableConfig], isDraft: Bool)
+        throws(CommandRefusal)
+    {
         guard changes.allSatisfy({ $0.configOperation == ConfigurationOperation.set.rawValue }) else {
             throw CommandRefusal(.invalidRequest, "the log level can only be set")
         }
@@ -50,7 +52,8 @@ struct RootLogger {
         }
         guard let level = Self.levels[value] else {
             throw CommandRefusal(
-                .invalidConfig, "the level must be one of " + Self.levels.keys.sorted().joined(separator: ", "))
+                .invalidConfig,
+                "the level must be one of " + Self.levels.keys.sorted().joined(separator: ", "))
         }
         if !isDraft { threshold.level = level }
     }

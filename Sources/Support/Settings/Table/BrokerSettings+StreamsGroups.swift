@@ -47,5 +47,13 @@ extension BrokerSettings {
         title: "Streams groups",
         introduction: "For Kafka Streams applications with `group.protocol=streams`. A group can override"
             + " the settings that are not limits, under their names without the first word.",
-        settings: [streamsSessionMilliseconds.descriptor, streamsMinimumSessionMilliseconds.descriptor, streamsMaximumSessionMilliseconds.descriptor, streamsHeartbeatMilliseconds.descriptor, streamsMinimumHeartbeatMilliseconds.descriptor, streamsMaximumHeartbeatMilliseconds.descriptor, streamsAssignmentMilliseconds.descriptor, streamsMinimumAssignmentMilliseconds.descriptor, streamsMaximumAssignmentMilliseconds.descriptor, streamsInitialDelayMilliseconds.descriptor, streamsStandbys.descriptor, streamsMaximumStandbys.descriptor, streamsMaximumSize.descriptor, streamsRackTags.descriptor])
+        settings: [
+            streamsSessionMilliseconds.descriptor, streamsMinimumSessionMilliseconds.descriptor,
+            streamsMaximumSessionMilliseconds.descriptor, streamsHeartbeatMilliseconds.descriptor,
+            streamsMinimumHeartbeatMilliseconds.descriptor, streamsMaximumHeartbeatMilliseconds.descriptor,
+            streamsAssignmentMilliseconds.descriptor, streamsMinimumAssignmentMilliseconds.descriptor,
+            streamsMaximumAssignmentMilliseconds.descriptor, streamsInitialDelayMilliseconds.descriptor,
+            streamsStandbys.descriptor, streamsMaximumStandbys.descriptor, streamsMaximumSize.descriptor,
+            streamsRackTags.descriptor,
+        ])
 }

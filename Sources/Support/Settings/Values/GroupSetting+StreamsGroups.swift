@@ -13,11 +13,17 @@ extension GroupSetting {
         least: BrokerSettings.streamsMinimumAssignmentMilliseconds,
         most: BrokerSettings.streamsMaximumAssignmentMilliseconds)
     public static let streamsInitialDelay = GroupSetting(
-        "streams.initial.rebalance.delay.ms", common: BrokerSettings.streamsInitialDelayMilliseconds, least: nil, most: nil)
+        "streams.initial.rebalance.delay.ms", common: BrokerSettings.streamsInitialDelayMilliseconds,
+        least: nil, most: nil)
     public static let streamsStandbys = GroupSetting(
-        "streams.num.standby.replicas", common: BrokerSettings.streamsStandbys, least: nil, most: BrokerSettings.streamsMaximumStandbys)
+        "streams.num.standby.replicas", common: BrokerSettings.streamsStandbys, least: nil,
+        most: BrokerSettings.streamsMaximumStandbys)
     public static let streamsRackTags = GroupSetting(
-        "streams.rack.aware.assignment.tags", .list(BrokerSettings.streamsRackTags), meaning: BrokerSettings.streamsRackTags.descriptor.meaning)
+        "streams.rack.aware.assignment.tags", .list(BrokerSettings.streamsRackTags),
+        meaning: BrokerSettings.streamsRackTags.descriptor.meaning)
 
-    public static let ofStreamsGroups: [GroupSetting] = [streamsSession, streamsHeartbeat, streamsAssignment, streamsInitialDelay, streamsStandbys, streamsRackTags]
+    public static let ofStreamsGroups: [GroupSetting] = [
+        streamsSession, streamsHeartbeat, streamsAssignment, streamsInitialDelay, streamsStandbys,
+        streamsRackTags,
+    ]
 }

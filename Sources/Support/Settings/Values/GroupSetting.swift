@@ -70,7 +70,9 @@ public struct GroupSetting: Sendable {
         return max(Int64(low), min(number, Int64(high)))
     }
 
-    private static func bounds(_ least: BrokerSetting<Int>?, _ most: BrokerSetting<Int>?, _ broker: SettingValues) -> (Int, Int) {
+    private static func bounds(
+        _ least: BrokerSetting<Int>?, _ most: BrokerSetting<Int>?, _ broker: SettingValues
+    ) -> (Int, Int) {
         (least.map { broker[$0] } ?? 0, most.map { broker[$0] } ?? Int(Int32.max))
     }
 
@@ -135,7 +137,9 @@ public struct GroupSetting: Sendable {
                 throw .invalid(name: name, value: value, expected: expected)
             }
         }
-        for (short, long) in [(heartbeat, session), (shareHeartbeat, shareSession), (streamsHeartbeat, streamsSession)] {
+        for (short, long) in [
+            (heartbeat, session), (shareHeartbeat, shareSession), (streamsHeartbeat, streamsSession),
+        ] {
             let (interval, silence) = (short.number(in: entries, broker), long.number(in: entries, broker))
             if interval < silence { continue }
             throw .conflict("\(short.name) (\(interval)) is not below \(long.name) (\(silence)); lower it")

@@ -278,7 +278,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         _ command: Command, for client: Caller? = nil, milliseconds: Int64,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
-        ControllerCall(self, command, for: client, milliseconds: milliseconds, completion: completion).attempt()
+        ControllerCall(self, command, for: client, milliseconds: milliseconds, completion: completion)
+            .attempt()
     }
 
     /// A heartbeat renews the broker's session; a broker that may shut down is fenced at once.

@@ -78,7 +78,9 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         let isByID = produce.options.version >= RequestedTopic.firstVersionWithID
         for topic in request.topics {
             var refusal = Self.refusal(of: topic.name, isByID: isByID)
-            if broker.isAuthorizing, !isByID || !topic.name.isEmpty, !context.allows(.write, .topic, topic.name) {
+            if broker.isAuthorizing, !isByID || !topic.name.isEmpty,
+                !context.allows(.write, .topic, topic.name)
+            {
                 refusal = ProduceAnswer(.topicAuthorizationFailed)
             }
             for number in topic.partitions {

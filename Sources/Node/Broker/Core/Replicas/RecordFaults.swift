@@ -22,7 +22,9 @@ struct RecordFaults: Sendable {
             indexes = all ?? [Int32(clamping: first)]
         case .log(_, let reason):
             guard case .timestampOutOfRange(_, _, let earliest, let latest) = reason else { return nil }
-            let all = Self.indexes(in: records) { _, time in time != .none && (time < earliest || time > latest) }
+            let all = Self.indexes(in: records) { _, time in
+                time != .none && (time < earliest || time > latest)
+            }
             guard let all else { return nil }
             message = "\(reason)"
             indexes = all

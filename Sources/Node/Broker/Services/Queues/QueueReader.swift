@@ -67,7 +67,9 @@ struct QueueReader {
 
     private mutating func admit(_ batch: QueueLog.Batch) throws(LogError) {
         let header = batch.header
-        if header.attributes.isTransactional && !log.readsCommitted { state.uncheckedEndOffset = batch.offsets.upperBound }
+        if header.attributes.isTransactional && !log.readsCommitted {
+            state.uncheckedEndOffset = batch.offsets.upperBound
+        }
         let time = dueTime(batch)
         if header.attributes.isControl || batch.isAborted {
             // Skipping is final, so it relies on no header whose CRC is unchecked.
@@ -112,7 +114,9 @@ struct QueueReader {
 
     /// Locks ready records for a fetch, oldest first, and adds their batches to `regions`. After an error,
     /// both are consistent and have the records found until then.
-    mutating func fill(_ delivery: inout Delivery, _ regions: inout [DeliveredBytes], for fetch: ShareExchange)
+    mutating func fill(
+        _ delivery: inout Delivery, _ regions: inout [DeliveredBytes], for fetch: ShareExchange
+    )
         throws(LogError)
     {
         var offset: Int64 = 0
@@ -122,7 +126,10 @@ struct QueueReader {
             let byteCount = min(count * recordByteCount, Self.sliceByteCount)
             // The group may have changed to read_committed since these records were admitted.
             let isUnchecked = log.readsCommitted && run.lowerBound < state.uncheckedEndOffset
-            let batches = isUnchecked ? try log.readOn(from: run.lowerBound, byteCount: byteCount) : try log.batches(from: run.lowerBound, byteCount: byteCount)
+            let batches =
+                isUnchecked
+                ? try log.readOn(from: run.lowerBound, byteCount: byteCount)
+                : try log.batches(from: run.lowerBound, byteCount: byteCount)
             guard let last = batches.last, last.offsets.upperBound > run.lowerBound else { return }
             offset = run.lowerBound
             for batch in batches where delivery.room > 0 {
