@@ -375,7 +375,7 @@ struct TransactionTests {
         let producer = try Producer(node, version: 0)
         _ = try producer.add([0])
         func list(_ request: ListTransactionsRequest) throws -> [String] {
-            try client.ask(request, version: 1).transactionStates.map(\.transactionalID)
+            try client.ask(request, version: 1).transactionStates.map(\.transactionalID).sorted()
         }
         #expect(try list(ListTransactionsRequest()) == ["t"])
         #expect(try list(ListTransactionsRequest(stateFilters: ["Empty"])) == [])

@@ -302,7 +302,7 @@ import Testing
         func listed(_ change: (inout TransactionFilter) -> Void) -> [String]? {
             var filter = TransactionFilter()
             change(&filter)
-            return node.ask(.list(filter)).listed?.states().map(\.transactionalID)
+            return node.ask(.list(filter)).listed?.states().map(\.transactionalID).sorted()
         }
         #expect(listed { _ in } == ["a", "b"])
         #expect(listed { $0.states = [.empty] } == ["b"])

@@ -25,6 +25,21 @@ final class ManyLogsTests {
         return count
     }
 
+    @Test("a slice ends by the clock if its logs are slow")
+    func slowSteps() {
+        let clock = SimulatedClock()
+        var count = 0
+        let slicer = Slicer(budget: 1_000, timeLimit: (15_000_000, clock)) { self.slices.append($0) }
+        node.manager.visitLogs(slicer) { _ in
+            clock.advance(nanoseconds: 10_000_000)
+            count += 1
+            return 1
+        } then: {
+        }
+        #expect(count == 2)
+        #expect(runSlices() == 3 && count == 6)
+    }
+
     @Test("each step of a checkpoint takes several turns, between which logs change", arguments: 0...2)
     func checkpoint(changedStep: Int) throws {
         func continueStep(_ step: Int) throws {

@@ -66,7 +66,9 @@ public final class LogManager: RecoveryPointKeeper {
     public var hasCompactedLogs: Bool { !compactedLogs.isEmpty }
 
     /// Calls `visit`, which returns its units of work, with each present log that is still here at its turn.
-    func visitLogs(_ slicer: Slicer, _ visit: @escaping (PartitionLog) -> Int, then: @escaping () -> Void) {
+    public func visitLogs(
+        _ slicer: Slicer, _ visit: @escaping (PartitionLog) -> Int, then: @escaping () -> Void
+    ) {
         var left = partitions[...]
         slicer.run({ [self] in left.popFirst().map { logs[$0].map(visit) ?? 1 } }, then: then)
     }

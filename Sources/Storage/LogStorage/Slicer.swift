@@ -1,17 +1,24 @@
+public import Base
+
 /// Spreads a walk over all logs of a lane over its turns. Work is counted in units of a few microseconds.
 public struct Slicer {
     /// Runs a slice in a later turn, unless the lane ends. The slice returns its units.
     public typealias Submit = (_ slice: @escaping () -> Int) -> Void
+    public typealias TimeLimit = (nanoseconds: UInt64, source: any TimeSource)
 
     /// The units of a call that changes the file system.
     static let fileCost = 20
 
     private let budget: Int
+    private let timeLimit: TimeLimit?
     private let submit: Submit
 
-    /// - Parameter budget: the units after which a slice ends.
-    public init(budget: Int, submit: @escaping Submit) {
+    /// - Parameters:
+    ///   - budget: the units after which a slice ends.
+    ///   - timeLimit: ends it earlier, because a busy disk can make a unit take far longer.
+    public init(budget: Int, timeLimit: TimeLimit? = nil, submit: @escaping Submit) {
         self.budget = budget
+        self.timeLimit = timeLimit
         self.submit = submit
     }
 
@@ -21,7 +28,8 @@ public struct Slicer {
     /// Repeats `step`, which returns its units, until it returns nil. The first slice runs at once.
     /// - Returns: the units of that slice.
     @discardableResult
-    func run(_ step: @escaping () -> Int?, then: @escaping () -> Void) -> Int {
+    public func run(_ step: @escaping () -> Int?, then: @escaping () -> Void) -> Int {
+        let start = timeLimit?.source.monotonicNanoseconds() ?? 0
         var spent = 0
         while spent < budget {
             guard let units = step() else {
@@ -29,6 +37,9 @@ public struct Slicer {
                 return spent
             }
             spent += units
+            if let timeLimit, timeLimit.source.monotonicNanoseconds() - start > timeLimit.nanoseconds {
+                break
+            }
         }
         submit { run(step, then: then) }
         return spent

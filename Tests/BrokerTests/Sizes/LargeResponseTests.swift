@@ -65,7 +65,7 @@ import Testing
             while try client.ask(request, version: 4).errorCode.isRetriable {}
         }
         var request = ListTransactionsRequest()
-        #expect(try ask(request, version: 2, node).transactionStates.map(\.transactionalID) == ids)
+        #expect(try ask(request, version: 2, node).transactionStates.map(\.transactionalID).sorted() == ids)
         var limited = request
         limited.unknownTaggedFields = [IdleLimitField.make(7)]
         #expect(try client.ask(limited, version: 2).transactionStates.count == 7)

@@ -34,11 +34,12 @@ public struct TransactionListing: Sendable {
     /// The number of transactional IDs before filtering.
     public var count: Int { entries.count }
 
-    /// The transactions that match the filter, sorted by ID.
+    /// The transactions that match the filter, in no order, as in Kafka. Sorting a million of them would
+    /// take most of the time that a client waits.
     public func states(where isVisible: (String) -> Bool = { _ in true }) -> [ListTransactionsResponse
         .TransactionState]
     {
-        var states = ContiguousArray<ListTransactionsResponse.TransactionState>()
+        var states: [ListTransactionsResponse.TransactionState] = []
         var idleCount = 0
         for entry in entries.values where matches(entry.transaction) && isVisible(entry.transaction.id) {
             let found = entry.transaction
@@ -51,8 +52,7 @@ public struct TransactionListing: Sendable {
                     transactionalID: found.id, producerID: found.producerID,
                     transactionState: found.state.name))
         }
-        states.sort { $0.transactionalID < $1.transactionalID }
-        return Array(states)
+        return states
     }
 
     private func matches(_ transaction: Transaction) -> Bool {

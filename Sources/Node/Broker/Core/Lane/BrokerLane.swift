@@ -336,18 +336,20 @@ final class BrokerLane: @unchecked Sendable {
 
     /// Takes over the logs that were recovered at start, over several turns if there are many.
     func adopt(_ logs: ArraySlice<RecoveredPartition>, then done: @escaping () -> Void) {
-        for log in logs.prefix(SlicedWork.sliceBudget) { adopt(log) }
-        unadopted = logs.dropFirst(SlicedWork.sliceBudget)
-        if unadopted.isEmpty {
+        unadopted = logs
+        core.background.slicer().run { [self] in
+            guard let log = unadopted.popFirst() else { return nil }
+            adopt(log)
+            return Self.adoptionWork
+        } then: { [self] in
             // An empty slice would keep the whole array.
             unadopted = []
-            return done()
-        }
-        core.background.add { [self] in
-            adopt(unadopted, then: done)
-            return SlicedWork.turnBudget
+            done()
         }
     }
+
+    /// The work for one log, in the units of `SlicedWork`.
+    private static let adoptionWork = 4
 
     private func adopt(_ recovered: RecoveredPartition) {
         do {

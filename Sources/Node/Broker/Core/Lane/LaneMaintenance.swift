@@ -36,8 +36,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         self.broker = broker
         core = broker.core
         self.workers = workers
-        slicer = Slicer(budget: SlicedWork.turnBudget) { [background = core.background] in background.add($0)
-        }
+        slicer = core.background.slicer()
     }
 
     func start() {

@@ -8,7 +8,7 @@ internal import Transport
 /// others in later turns, by the metadata of then. Until that, they behave as on a broker that lags behind.
 final class RoleQueue {
     enum Kind: Int, CaseIterable {
-        /// A new leader, in-sync set or setting. Clients wait for these, so they go first.
+        /// A new leader or in-sync set. Clients wait for these, so they go first.
         case role
         /// A log is created or deleted.
         case log

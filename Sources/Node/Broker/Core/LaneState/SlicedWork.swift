@@ -1,4 +1,5 @@
 internal import Base
+internal import LogStorage
 internal import Transport
 
 /// Spreads work over the turns of a lane, so that requests and heartbeats are served in between.
@@ -39,6 +40,13 @@ final class SlicedWork: @unchecked Sendable {
         if hasEnded { return }
         waiting.append((slice, origin))
         if !isScheduled { schedule() }
+    }
+
+    /// Divides a walk over many items into slices of this queue.
+    func slicer(origin: StaticString = #fileID) -> Slicer {
+        Slicer(budget: Self.turnBudget, timeLimit: (Self.turnNanoseconds, lane.timeSource)) { [self] in
+            add(origin: origin, $0)
+        }
     }
 
     /// Drops the slices that wait, because they hold the lane.

@@ -135,20 +135,16 @@ final class BalancerService: LaneService, TimerHandler {
     /// Takes several turns if there are many replicas.
     private func sampleAll(then done: @escaping (LaneLoad) -> Void) {
         var load = LaneLoad(lane: broker.index, isOfAll: true)
-        var left = core.logs.all.map(\.partition)[...]
-        func slice() -> Int {
-            for partition in left.prefix(SlicedWork.turnBudget) {
-                if let follower = core.replicas.follower(of: partition) {
-                    sample(follower, into: &load)
-                } else if let leader = try? core.replicas.leader(of: partition) {
-                    sample(leader, into: &load)
-                }
+        core.logs.visitLogs(core.background.slicer()) { [self] log in
+            if let follower = core.replicas.follower(of: log.partition) {
+                sample(follower, into: &load)
+            } else if let leader = try? core.replicas.leader(of: log.partition) {
+                sample(leader, into: &load)
             }
-            left = left.dropFirst(SlicedWork.turnBudget)
-            if left.isEmpty { done(load) } else { core.background.add(slice) }
-            return SlicedWork.turnBudget
+            return 1
+        } then: {
+            done(load)
         }
-        _ = slice()
     }
 
     private func sample(_ leader: LeaderReplica, into load: inout LaneLoad) {
