@@ -246,6 +246,18 @@ struct FollowersOfLeaderTests {
         #expect(fixture.manager.takeEffects(now: .zero).proposals.count == 1)
     }
 
+    @Test(
+        "followers have longer to create their logs, until a record waits for them", arguments: [false, true])
+    func creation(getsRecord: Bool) throws {
+        let fixture = try ReplicaFixture()
+        let leader = try lead(fixture)
+        for seconds in 0...60 { fixture.manager.tick(now: .seconds(seconds)) }
+        #expect(fixture.manager.takeEffects(now: .zero).proposals == [])
+        if getsRecord { try append(1, to: leader, fixture, RecordingWaiter()) }
+        for seconds in 61...(getsRecord ? 61 : 121) { fixture.manager.tick(now: .seconds(seconds)) }
+        #expect(fixture.manager.takeEffects(now: .zero).proposals.count == 1)
+    }
+
     @Test("after a pause of the leader no follower is removed")
     func pause() throws {
         let fixture = try ReplicaFixture()

@@ -1,13 +1,9 @@
 public import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
-internal import RaftConsensus
 
 /// A cluster in which Kafka runs some of the nodes (decision 0059).
 extension Controller {
-    /// Kafka's default of `controller.quorum.fetch.timeout.ms`.
-    private static let kafkaFetchMilliseconds: Int64 = 2_000
-
     /// The ID of another voter or an unfenced broker that Kafka runs, according to the metadata.
     public var kafkaNode: Int32? {
         guard image.isAdoptedFromKafka else { return nil }
@@ -19,9 +15,7 @@ extension Controller {
     /// Lengthens the quorum's time-outs to Kafka's defaults, or restores them. With dmq's, a pause for
     /// garbage collection would cause an election, or end the download of a snapshot.
     public func allowForKafka(_ isPresent: Bool) {
-        let factor = Int(Self.kafkaFetchMilliseconds / max(configuration.times.fetch, 1))
-        quorum.minimumBackoffFactor =
-            isPresent ? min(max(factor, 1), RaftConfiguration.maximumBackoffFactor) : 1
+        quorum.timeOuts.hasKafka = isPresent
     }
 
     /// Refuses a decision that Kafka's nodes would lose, or could not follow.

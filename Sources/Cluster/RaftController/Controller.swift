@@ -403,6 +403,8 @@ extension Controller: QuorumDriverDelegate {
         }
         let offset = committedOffset
         budget.spend(records.count)
+        quorum.timeOuts.replicaCount =
+            voterIDs.compactMap { image.topics.replicaCounts[$0]?.replicas }.max() ?? 0
         if delta.changesCredentials { protectCredentials() }
         if records.isEmpty {
             for entry in observers { entry.observer?.quorumAdvanced(to: offset) }

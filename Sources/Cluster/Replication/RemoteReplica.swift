@@ -26,6 +26,9 @@ struct RemoteReplica {
     var feed: (ReplicaFeed, slot: Int)?
 
     static let unknownOffset = Offset(-1)
+    /// A follower has so many times longer for its first fetch of a partition that never had records. Its
+    /// broker may have thousands of logs to create, and no producer waits for it.
+    private static let creationFactor = 12
 
     init(nodeID: Int32) { self.nodeID = nodeID }
 
@@ -91,7 +94,8 @@ struct RemoteReplica {
     /// Whether the follower has been without everything for no longer than `maximumLag`.
     func isCaughtUp(_ leaderEndOffset: Offset, isSynced: Bool, maximumLag: Duration, now: Duration) -> Bool {
         guard let lag = lag(behind: leaderEndOffset, isSynced: isSynced, now: now) else { return false }
-        return lag <= maximumLag
+        let isCreatingLog = leaderEndOffset == .zero && brokerEpoch == nil
+        return lag <= (isCreatingLog ? maximumLag * Self.creationFactor : maximumLag)
     }
 
     /// The time since the follower had everything, zero if it has; nil if that never was, or is not known.

@@ -23,6 +23,19 @@ struct LargeClusterTests {
             partitionsPerTopic: numbers[3])
     }
 
+    @Test("outlast a second of silence if they hold many replicas themselves", arguments: [false, true])
+    func silence(areBrokers: Bool) throws {
+        let cluster = try LargeCluster(.init(brokers: 3, racks: 3, topics: 2, partitionsPerTopic: 5_000))
+        let simulation = cluster.simulation
+        try cluster.start(areBrokers ? simulation.nodes.map(\.id) : cluster.brokers)
+        try cluster.createTopics()
+        let (epoch, start) = (try cluster.active.epoch, simulation.clock.monotonicNanoseconds())
+        simulation.cutOff = simulation.active?.id
+        try cluster.run { cluster.controllers.contains { $0.epoch != epoch } }
+        let milliseconds = (simulation.clock.monotonicNanoseconds() - start) / 1_000_000
+        #expect((areBrokers ? 1_200..<4_000 : 0..<1_200).contains(milliseconds))
+    }
+
     @Test("keep all partitions led through the loss of a broker, a rack and a controller")
     func losses() throws {
         let requested = try requestedSize()

@@ -50,7 +50,7 @@ final class QuorumDriver: PartitionLogObserver {
     private static let resumeInterval: Duration = .seconds(1)
     /// Whether Raft raises kraft.version to 1 automatically. False if the cluster was taken over from Kafka.
     var namesDisksByItself = false { didSet { node?.namesDisksByItself = namesDisksByItself } }
-    var minimumBackoffFactor = 1 { didSet { node?.minimumBackoffFactor = minimumBackoffFactor } }
+    var timeOuts = TimeOutScale() { didSet { node?.minimumBackoffFactor = timeOuts.factor(of: member.raft) } }
 
     init(
         log: MetadataLog, member: QuorumMember, timeSource: any TimeSource, generator: SeededGenerator,
@@ -117,7 +117,7 @@ final class QuorumDriver: PartitionLogObserver {
         }
         if let end = log.formerEnd { node?.noteLostRecords(upTo: end) }
         node?.namesDisksByItself = namesDisksByItself
-        node?.minimumBackoffFactor = minimumBackoffFactor
+        node?.minimumBackoffFactor = timeOuts.factor(of: member.raft)
         // Raft postpones the election of the only voter while a write of its epoch is queued.
         run()
         tick()

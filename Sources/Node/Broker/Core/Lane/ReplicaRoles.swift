@@ -112,7 +112,8 @@ final class ReplicaRoles {
             if let count = removing.removeValue(forKey: topic.name) {
                 remove(topic.name, count, isUrgent: true)
             }
-            update(topic, change.partitions, isUrgent: isUrgent)
+            // In the same order on all brokers, so that the replicas of a partition appear together.
+            update(topic, change.partitions.sorted(), isUrgent: isUrgent)
         }
         for id in delta.remoteLogs {
             if let topic = metadata.topics[id.topicID] { update(topic, [id.partition], isUrgent: true) }
