@@ -103,15 +103,6 @@ def test_the_root_logger_is_the_log_level_of_one_node(system):
     assert levels() == ["INFO", "DEBUG", "INFO"]
 
 
-def test_a_throttle_is_listed_only_while_it_is_set(system, address):
-    key = "leader.replication.throttled.rate"
-    for value in ("1000", None):
-        assert alter(address, BROKER, "1", {key: value}) == ErrorCode.none
-        assert (key in describe(address, BROKER, "1")) == bool(value)
-    assert key in describe(address, BROKER, "1", [key])
-    assert key in system.run(system.dmq, "config", "list", "--broker", 1, "-b", address).output
-
-
 def test_settings_of_groups_and_subscriptions_have_synonyms(system):
     key, reset = "consumer.session.timeout.ms", "share.auto.offset.reset"
     address = system.broker({f"group.{key}": "50000"}).address

@@ -141,6 +141,14 @@ struct QuorumWireTests {
             from: header.bodyPosition)
     }
 
+    @Test("a leader answers a fetch before the follower gives it up, however long the fetch time-out is")
+    func heldFetch() {
+        var times = QuorumTimes()
+        times.fetch = 5_000
+        let configuration = RaftConfiguration(times, bootstrapNodes: [])
+        #expect(configuration.fetchMaximumWait < configuration.requestTimeout)
+    }
+
     @Test("every message comes out as it went in")
     func roundTrips() throws {
         var source = MessageSource(generator: SeededGenerator(seed: 11))

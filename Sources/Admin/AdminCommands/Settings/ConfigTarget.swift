@@ -49,9 +49,6 @@ enum ConfigTarget: CustomStringConvertible {
     /// - Parameter names: nil for all.
     func describe(_ admin: Admin, names: [String]? = nil) async throws -> [ConfigEntry] {
         switch self {
-        case .resource(.broker(let id?)) where names == nil:
-            // Only with documentation does a broker list the throttles that are not set.
-            try await admin.describeSettings(of: .broker(id), documentation: true)
         case .resource(let resource): try await admin.describeSettings(of: resource, names: names)
         case .subscription(let name):
             try await admin.describeMetricsSubscription(name).filter { names?.contains($0.name) ?? true }

@@ -65,7 +65,9 @@ extension RaftConfiguration {
             fetchTimeout: .milliseconds(times.fetch), electionTimeout: .milliseconds(times.election),
             electionBackoff: .milliseconds(times.electionBackoff),
             requestTimeout: .milliseconds(times.request), retryBackoff: .milliseconds(times.retryBackoff),
-            fetchMaximumWait: .milliseconds(times.fetch * 2 / 5), bootstrapNodes: bootstrapNodes)
+            // A follower discards the response to a fetch that it has given up.
+            fetchMaximumWait: .milliseconds(min(times.fetch, times.request) * 2 / 5),
+            bootstrapNodes: bootstrapNodes)
     }
 }
 

@@ -98,8 +98,8 @@ extension GroupMachine {
                     if matches { names.insert(name) } else { names.remove(name) }
                 }
             } else {
-                guard let all = try? compiled.matches(among: countedTopicNames()) else { continue }
-                names = all
+                let all = try? compiled.matches(among: countedTopicNames())
+                names = all ?? known ?? draft.patterns[pattern] ?? []
             }
             guard names != known else { continue }
             group.matches.topics[pattern] = names

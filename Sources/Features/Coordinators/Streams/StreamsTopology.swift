@@ -92,6 +92,7 @@ extension StreamsGroupTopologyValue.Subtopology {
             return "has an ID of more than \(StreamsLimits.subtopologyIDByteCount) bytes"
         }
         if inputs.isEmpty { return "reads no topic" }
+        if NameSet(inputs).count < inputs.count { return "reads a topic twice" }
         if let topic = stateChangelogTopics.first(where: { $0.partitions != 0 }) {
             return "states a partition count for changelog \(topic.name), which gets one partition per task"
         }

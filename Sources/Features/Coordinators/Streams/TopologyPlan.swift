@@ -65,13 +65,16 @@ struct TopologyPlan {
         // Kafka's result depends on the order in which it visits the subtopologies. An existing topic
         // therefore keeps any count that can have been derived.
         let derivable = Set(partitionCounts.values)
+        var kept: NameDictionary<Int32> = [:]
         for place in topology.flow {
             let count = largestCount(of: topology.parts[place].inputs)
             for name in topology.parts[place].repartitionSinkTopics where partitionCounts[name] == nil {
-                partitionCounts[name] =
-                    existingCounts[name].flatMap { derivable.contains($0) ? $0 : nil } ?? count
+                partitionCounts[name] = count
+                if let existing = existingCounts[name], derivable.contains(existing) { kept[name] = existing }
             }
         }
+        // Only now, or the counts of missing topics would change while others are being created.
+        for (name, count) in kept { partitionCounts[name] = count }
     }
 
     /// Gives topics that are joined the same number of partitions.

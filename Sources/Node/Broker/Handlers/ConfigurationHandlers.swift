@@ -96,13 +96,6 @@ enum ConfigurationHandlers {
         if !isAllowed { throw CommandRefusal(code, context.denial(of: operation, on: resource)) }
     }
 
-    /// Kafka lists these only while they are set, and tools conclude from that whether a broker is throttled.
-    /// A request that names them, or asks for documentation, gets their defaults too.
-    private static let throttles = [
-        BrokerSettings.leaderThrottledRate.name, BrokerSettings.followerThrottledRate.name,
-        BrokerSettings.directoryMoveRate.name,
-    ]
-
     private static func listing(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource, _ request: DescribeConfigsRequest,
         _ context: RequestContext
@@ -126,13 +119,7 @@ enum ConfigurationHandlers {
                     "this is broker \(own); ask broker \(name) for its settings, or leave the name empty "
                         + "for those of all brokers")
             }
-            let listsAll = request.includeDocumentation || resource.configurationKeys?.isEmpty == false
-            return {
-                let listed = settings.reports().filter {
-                    listsAll || !$0.isDefault || !throttles.contains($0.name)
-                }
-                return reports(listed, request, version)
-            }
+            return { reports(settings.reports(), request, version) }
         case .clientMetrics where name.isEmpty, .group where name.isEmpty:
             throw CommandRefusal(.invalidRequest, "the resource has no name")
         case .clientMetrics:

@@ -275,7 +275,14 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     }
 
     func send<Command: BrokerCommand>(
-        _ command: Command, for client: Caller? = nil, milliseconds: Int64,
+        _ command: Command, milliseconds: Int64,
+        completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
+    ) {
+        send(command, for: nil, milliseconds: milliseconds, completion: completion)
+    }
+
+    func send<Command: BrokerCommand>(
+        _ command: Command, for client: Caller?, milliseconds: Int64,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
         ControllerCall(self, command, for: client, milliseconds: milliseconds, completion: completion)
