@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// Computes the target assignment of a streams group.

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// A streams group (KIP-1071). Its stored state changes only when a record is applied, so a refused append

@@ -1,3 +1,5 @@
+internal import Base
+
 // A streams group as StreamsGroupDescribe reports it.
 
 internal import KafkaProtocol

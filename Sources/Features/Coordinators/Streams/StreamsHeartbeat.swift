@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// Decides the records and the response for one heartbeat of a member that joins a streams group or stays in

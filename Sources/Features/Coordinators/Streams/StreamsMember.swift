@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// A member of a streams group, which is one thread of an application, as its records describe it.

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// The unit of work in a streams group: one partition number of all inputs of a subtopology.

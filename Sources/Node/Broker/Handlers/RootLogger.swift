@@ -11,7 +11,7 @@ struct RootLogger {
 
     private static let name = "root"
     /// Kafka's levels, each with the nearest one of dmq.
-    private static let levels: [String: LogLevel] = [
+    private static let levels: NameDictionary<LogLevel> = [
         "TRACE": .debug, "DEBUG": .debug, "INFO": .info, "WARN": .warn, "ERROR": .error, "FATAL": .error,
     ]
 

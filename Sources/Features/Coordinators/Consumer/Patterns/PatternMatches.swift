@@ -1,7 +1,7 @@
 /// What a group's regular expressions match, and which of these topics its members may not describe. Records
 /// do not name a member's user, so a new coordinator learns this again from each member's next heartbeat.
 struct PatternMatches {
-    /// All topics that each expression matches, whoever may describe them.
+    /// All topics that each expression matches, regardless of permissions.
     var topics: NameDictionary<NameSet> = [:]
     /// The members whose permissions were checked since the last change of matches or ACLs.
     var checkedMembers: NameSet = []
