@@ -283,4 +283,5 @@ def test_read_committed_applies_to_jobs_that_were_read_before_it_was_set(system)
     assert not jobs.receive()
     producer.abort_transaction()
     assert jobs.finish(1) == ["last"]
-    eventually(lambda: jobs.count("waiting") == 0)
+    # The last marker counts as waiting until a fetch has passed it.
+    eventually(lambda: not jobs.receive() and jobs.count("waiting") == 0)

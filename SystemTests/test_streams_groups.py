@@ -109,7 +109,8 @@ def test_no_node_names_the_topics_of_a_group_to_a_user_that_may_not_describe_the
     for kind, name in [("Cluster", "kafka-cluster"), ("Group", "app"), ("Topic", "salaries")]:
         member.run()
         admin.allow("bob", "Describe", kind, name)
-        cluster.catch_up()
+        for node in cluster.nodes:
+            Rest(cluster.addresses[node], basic("admin")).get("metadata/brokers?consistency=linearizable")
         for bob in bobs:
             overview = json.dumps(bob.get("overview"))
             assert "group app is not ready" in overview

@@ -113,7 +113,9 @@ extension GroupMachine {
         if isNewSubscription { draft.group.matches.forget(id) }
         let hasNewMatches = checkPermissions(of: updated, caller, &draft, now)
         bringUpToDate(&draft, isNewSubscription || hasNewMatches, now)
-        let next = draft.reconcile(updated, owned: owned)
+        // A member's join may be a late copy of an old one, so it does not prove that partitions are free.
+        let isRejoining = isJoining && member.epoch > 0 && member.previousEpoch > 0
+        let next = draft.reconcile(updated, owned: isRejoining ? nil : owned)
         note(next, before: member, in: request.groupID, now)
         // If the records create or convert the group, write them atomically, so that a crash cannot leave
         // half a group.
@@ -206,8 +208,10 @@ extension GroupMachine {
         _ member: ConsumerMember, _ epoch: Int32, _ owned: PartitionSet?
     ) throws(GroupRefusal) {
         if epoch == member.epoch { return }
-        // A fenced member gives up its partitions, and joins again under the same ID.
-        if epoch == ConsumerMember.joiningEpoch, !member.isClassic, !member.isPausing { return }
+        // A fenced member gives up its partitions, and joins again under the same ID. It would not confirm
+        // a revocation that is under way, so then its session has to end first.
+        let mayRejoin = !member.isClassic && !member.isPausing && member.revoking.isEmpty
+        if epoch == ConsumerMember.joiningEpoch, mayRejoin { return }
         if epoch < member.epoch, epoch == member.previousEpoch, let owned,
             owned.isSubset(of: member.assigned)
         {
