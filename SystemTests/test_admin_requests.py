@@ -152,11 +152,10 @@ def test_a_described_quorum_has_empty_messages(address):
     assert (response.error_message, response.topics[0].partitions[0].error_message) == ("", "")
 
 
-def test_a_special_time_needs_its_version(address):
+def test_only_an_unknown_special_time_is_unsupported(address):
     partitions(address, "events")
-    for time, version in [(-3, 7), (-4, 8), (-5, 9)]:
-        assert list_offsets(address, version, timestamp=time) == ErrorCode.none
-        assert list_offsets(address, version - 1, timestamp=time) == ErrorCode.unsupported_version
+    assert list_offsets(address, 7, timestamp=-5) == ErrorCode.none
+    assert list_offsets(address, 9, timestamp=-7) == ErrorCode.unsupported_version
 
 
 def test_a_follower_checks_the_leader_epoch(system):

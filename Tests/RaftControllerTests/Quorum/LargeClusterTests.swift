@@ -29,10 +29,12 @@ struct LargeClusterTests {
         let simulation = cluster.simulation
         try cluster.start(areBrokers ? simulation.nodes.map(\.id) : cluster.brokers)
         try cluster.createTopics()
-        let (epoch, start) = (try cluster.active.epoch, simulation.clock.monotonicNanoseconds())
+        // The time-outs that are running began with fewer replicas.
+        let (epoch, start) = (try cluster.active.epoch, simulation.now + 1_000_000_000)
+        try cluster.run { simulation.now >= start }
         simulation.cutOff = simulation.active?.id
         try cluster.run { cluster.controllers.contains { $0.epoch != epoch } }
-        let milliseconds = (simulation.clock.monotonicNanoseconds() - start) / 1_000_000
+        let milliseconds = (simulation.now - start) / 1_000_000
         #expect((areBrokers ? 1_200..<4_000 : 0..<1_200).contains(milliseconds))
     }
 

@@ -27,17 +27,6 @@ enum ListOffsetsHandler {
         static let earliestPendingUpload: Int64 = -6
         /// Without tiered storage these have no offset.
         static let ofTieredStorage = earliestPendingUpload...latestTiered
-
-        /// The lowest time that has a meaning in a version of the request.
-        static func lowest(in version: Int16) -> Int64 {
-            switch version {
-            case ..<7: earliest
-            case 7: largestTimestamp
-            case 8: earliestLocal
-            case 9, 10: latestTiered
-            default: earliestPendingUpload
-            }
-        }
     }
 
     private static let consumerID: Int32 = -1
@@ -77,7 +66,6 @@ enum ListOffsetsHandler {
             }
         }
         let allowed = context.allowed(.describe, .topic, request.topics.lazy.map(\.name))
-        let lowestTime = Special.lowest(in: context.version)
         context.broker.gatherFromLogs(
             questions, partition: { $0.partition },
             prepare: { core, questions, then in
@@ -96,7 +84,9 @@ enum ListOffsetsHandler {
             guard allowed.contains(question.partition.topic) else {
                 return (Answer(errorCode: .topicAuthorizationFailed), nil)
             }
-            if question.timestamp < lowestTime { return (Answer(errorCode: .unsupportedVersion), nil) }
+            if question.timestamp < Special.earliestPendingUpload {
+                return (Answer(errorCode: .unsupportedVersion), nil)
+            }
             let answer = try offset(question, broker, access)
             return (answer, question.isTwin ? nil : remoteSearch(question, broker.core))
         } done: { parts in
