@@ -117,7 +117,7 @@ def test_list_transactions_2_matches_whole_ids(system):
 
     def listed(pattern):
         code, answer = ask(broker, 66, 2, EMPTY + EMPTY + pack(">q", -1) + pattern)
-        return code or re.findall(rb"pay-\d+", answer)
+        return code or sorted(re.findall(rb"pay-\d+", answer))
 
     assert listed(NULL) == listed(text("")) == [b"pay-1", b"pay-12"]
     assert listed(text(r"pay-\d")) == [b"pay-1"]
