@@ -180,6 +180,7 @@ public final class Controller {
             observers.append(WeakObserver(observer: sessions))
             snapshotState.endOffset = committedOffset
             try quorum.start(committed)
+            quorum.timeOuts.countReplicas(of: voterIDs, in: image)
         } catch {
             throw .log(error)
         }
@@ -403,8 +404,7 @@ extension Controller: QuorumDriverDelegate {
         }
         let offset = committedOffset
         budget.spend(records.count)
-        quorum.timeOuts.replicaCount =
-            voterIDs.compactMap { image.topics.replicaCounts[$0]?.replicas }.max() ?? 0
+        quorum.timeOuts.countReplicas(of: voterIDs, in: image)
         if delta.changesCredentials { protectCredentials() }
         if records.isEmpty {
             for entry in observers { entry.observer?.quorumAdvanced(to: offset) }
@@ -458,6 +458,7 @@ extension Controller: QuorumDriverDelegate {
         // After a repair the image may be ahead of the log. Older metadata would look like deletions.
         guard snapshot.endOffset > committedOffset else { return }
         committed = snapshot
+        quorum.timeOuts.countReplicas(of: voterIDs, in: image)
         protectCredentials()
         snapshotState.endOffset = snapshot.endOffset
         for entry in observers { entry.observer?.metadataReplaced(snapshot.image) }

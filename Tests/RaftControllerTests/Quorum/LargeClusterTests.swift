@@ -36,6 +36,13 @@ struct LargeClusterTests {
         try cluster.run { cluster.controllers.contains { $0.epoch != epoch } }
         let milliseconds = (simulation.now - start) / 1_000_000
         #expect((areBrokers ? 1_200..<4_000 : 0..<1_200).contains(milliseconds))
+
+        // The first election after a start comes before any record is delivered.
+        let node = simulation.nodes[0]
+        #expect(node.process?.controller.writeSnapshot() == true)
+        node.kill()
+        try node.start()
+        #expect(node.process?.controller.quorum.timeOuts.replicaCount == (areBrokers ? 10_000 : 0))
     }
 
     @Test("keep all partitions led through the loss of a broker, a rack and a controller")
