@@ -196,7 +196,9 @@ struct LogManagerTests {
         log.advanceHighWatermark(to: log.logEndOffset)
         #expect(node.manager.maintain() > 0)
         for remains in [true, false] {
+            #expect(node.manager.hasDueFiles != remains)
             node.manager.collectDueFiles(.atOnce) { node.manager.removeDueFiles { $1() } }
+            #expect(!node.manager.hasDueFiles)
             let names = try node.fileSystem.contents(ofDirectory: log.path).map(\.name)
             #expect(names.contains { $0.hasSuffix(".log.deleted") } == remains)
             node.clock.advance(milliseconds: 1_000)

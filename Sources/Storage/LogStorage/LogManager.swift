@@ -16,7 +16,7 @@ public final class LogManager: RecoveryPointKeeper {
     /// Collected for `removeDueFiles`. If the lane ends first, the next start removes the files.
     private var dueRemovals: [FileRemoval] = []
     /// When the files of deleted segments are due, so that `collectDueFiles` need not pass all logs.
-    var segmentDeadlines: [(partition: TopicPartition, milliseconds: UInt64)] = []
+    var segmentDeadlines = DeadlineQueue<TopicPartition>()
     /// Logs that are being moved to another log directory; see LogManager+Moving.swift.
     var moves: [TopicPartition: LogMove] = [:]
     /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
@@ -285,15 +285,18 @@ public final class LogManager: RecoveryPointKeeper {
         return deleted
     }
 
-    /// Finds the files whose `file.delete.delay.ms` has passed, between two checks of retention.
-    /// - Parameter then: is called only if there are any, and should call `removeDueFiles`.
-    public func collectDueFiles(_ slicer: Slicer, then: @escaping () -> Void) {
+    /// Whether the `file.delete.delay.ms` of a deleted segment or log has passed.
+    public var hasDueFiles: Bool {
         let now = lane.monotonicMilliseconds
-        var due = segmentDeadlines.filter { $0.milliseconds <= now }
-        guard !due.isEmpty || deletions.hasDue(at: now) else { return }
-        segmentDeadlines.removeAll { $0.milliseconds <= now }
+        return segmentDeadlines.first ?? .max <= now || deletions.hasDue(at: now)
+    }
+
+    /// Finds those files, between two checks of retention.
+    /// - Parameter then: should call `removeDueFiles`.
+    public func collectDueFiles(_ slicer: Slicer, then: @escaping () -> Void) {
+        let now = Int64(clamping: lane.monotonicMilliseconds)
         let step = { [self] () -> Int? in
-            guard let partition = due.popLast()?.partition else { return nil }
+            guard let partition = segmentDeadlines.takeDue(now)?.element else { return nil }
             guard let log = logs[partition], log.directory.failure == nil else { return 1 }
             dueRemovals += log.takeDeletedFiles()
             return Slicer.fileCost

@@ -110,7 +110,7 @@ extension PartitionLog {
         guard count > 0 else { return }
         let due = lane.monotonicMilliseconds.addingSaturated(
             UInt64(max(0, configuration.fileDeleteDelayMilliseconds)))
-        manager?.segmentDeadlines.append((partition, due))
+        manager?.segmentDeadlines.add(partition, at: Int64(clamping: due))
         for segment in deleted[..<count] {
             deletedFiles.add(
                 segment, dueMilliseconds: due, unrecordedEnd: isRecorded ? nil : segments[0].baseOffset)

@@ -81,7 +81,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         guard let duty = Duty(rawValue: tag) else { return }
         switch duty {
         case .retention: beginRetention(for: .retention)
-        case .removal: core.logs.collectDueFiles(slicer, then: removeDueFiles)
+        case .removal: if core.logs.hasDueFiles { core.logs.collectDueFiles(slicer, then: removeDueFiles) }
         case .checkpoint: checkpoint()
         case .compaction:
             if !broker.roles.hasOutdatedSettings { core.compact() }
