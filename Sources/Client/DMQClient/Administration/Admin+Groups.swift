@@ -178,10 +178,7 @@ extension Admin {
     ) async throws(ClientError) -> GroupDescription? {
         try await askCoordinator(
             of: id, ConsumerGroupDescribeRequest(groupIDs: [id]),
-            code: { response in
-                let code = response.groups.first?.errorCode ?? .unknownServerError
-                return code == .groupIDNotFound || code == .unsupportedVersion ? .none : code
-            },
+            code: { Self.failure(ofDescription: $0.groups.first?.errorCode) },
             { response, _ in
                 guard let group = response.groups.first, group.errorCode == .none else { return nil }
                 return GroupDescription(
@@ -209,6 +206,11 @@ extension Admin {
                     assignor: group?.protocolData ?? "",
                     members: (group?.members ?? []).map { GroupDescription.Member($0) }, coordinator: node)
             })
+    }
+
+    /// A group of another kind, or a broker without this kind, is no failure: the caller tries the next kind.
+    static func failure(ofDescription code: ErrorCode?) -> ErrorCode {
+        code == .groupIDNotFound || code == .unsupportedVersion ? ErrorCode.none : code ?? .unknownServerError
     }
 
     /// What is wrong with the groups of the brokers, and which brokers did not answer in time.

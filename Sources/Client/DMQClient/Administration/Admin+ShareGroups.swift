@@ -28,10 +28,7 @@ extension Admin {
     func describeShareGroup(_ id: String, _ node: Int32) async throws(ClientError) -> GroupDescription? {
         try await askCoordinator(
             of: id, ShareGroupDescribeRequest(groupIDs: [id]),
-            code: { response in
-                let code = response.groups.first?.errorCode ?? .unknownServerError
-                return code == .groupIDNotFound || code == .unsupportedVersion ? .none : code
-            },
+            code: { Self.failure(ofDescription: $0.groups.first?.errorCode) },
             { response, _ in
                 guard let group = response.groups.first, group.errorCode == .none else { return nil }
                 let members = group.members.map { member in

@@ -25,10 +25,8 @@ extension Admin {
     func describeStreamsGroup(_ id: String, _ node: Int32) async throws(ClientError) -> GroupDescription? {
         let found: StreamsGroupDescribeResponse.DescribedGroup? = try await askCoordinator(
             of: id, StreamsGroupDescribeRequest(groupIDs: [id]),
-            code: { response in
-                let code = response.groups.first?.errorCode ?? .unknownServerError
-                return code == .groupIDNotFound || code == .unsupportedVersion ? .none : code
-            }, { response, _ in response.groups.first })
+            code: { Self.failure(ofDescription: $0.groups.first?.errorCode) },
+            { response, _ in response.groups.first })
         guard let group = found, group.errorCode == .none else { return nil }
         let inputs = try await ask(
             TaskInputs.request(for: group), to: .coordinator(of: .group(id), asking: preferredBroker)
