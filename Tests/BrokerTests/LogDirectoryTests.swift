@@ -211,6 +211,21 @@ struct LogDirectoryTests {
         #expect(try move(client, paths[1], partitions: [0]) == [.kafkaStorageError])
     }
 
+    @Test("Directories for too many future replicas are refused, and the accepted ones stay")
+    func futureReplicas() throws {
+        let directory = try TemporaryDirectory()
+        let paths = ["/one", "/two"].map { directory.path + $0 }
+        let node = try TestNode([("num.partitions", "4")], in: directory, directories: paths)
+        let client = try node.client()
+        #expect(try Set(move(client, paths[1], partitions: Array(0..<10_000))) == [.unknownTopicOrPartition])
+        #expect(try move(client, paths[1], partitions: [10_000]) == [.policyViolation])
+        try client.metadata(["events"])
+        for number: Int32 in 0..<4 {
+            try client.produce("events", TestBatches.batch(count: 1), partition: number)
+        }
+        #expect(try Array(settled(client).values) == Array(repeating: paths[1], count: 4))
+    }
+
     @Test("A directory that failed is told as such, the others go on")
     func offline() throws {
         let directory = try TemporaryDirectory()

@@ -187,7 +187,8 @@ enum LogDirectoryHandlers {
         let (error, logs) = (broker.mover.move(wish.partition, to: wish.path), broker.core.logs)
         guard error == .replicaNotAvailable, logs[wish.partition] == nil else { return error }
         if logs.cordonedPaths.contains(wish.path) { return .invalidReplicaAssignment }
-        if logs.preferredPaths.count >= maximumPreferenceCount { logs.preferredPaths.removeAll() }
+        guard logs.preferredPaths.count < maximumPreferenceCount || logs.preferredPaths[wish.partition] != nil
+        else { return .policyViolation }
         logs.preferredPaths[wish.partition] = wish.path
         return broker.core.knows(wish.partition) ? error : .unknownTopicOrPartition
     }
