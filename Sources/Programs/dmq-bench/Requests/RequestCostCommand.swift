@@ -10,6 +10,13 @@ struct RequestCostCommand {
         let recordCount: Int
     }
 
+    private struct Series {
+        let cost: CallProfile
+        let count: Int
+
+        var allocationsPerRequest: Double { Double(cost.allocations) / Double(count) }
+    }
+
     private static let shapes = [
         Shape(name: "1 record", valueByteCount: 100, recordCount: 1),
         Shape(name: "16 KiB", valueByteCount: 1000, recordCount: 16),
@@ -19,6 +26,7 @@ struct RequestCostCommand {
     /// The server's timers go on during a series. The cheapest requests need a longer one for that work to
     /// be negligible.
     private static let cheapestFactor = 10
+    private static let repetitionCount = 5
 
     private let options: BrokerOptions
     private let requestCount: Int
@@ -53,21 +61,30 @@ struct RequestCostCommand {
                 let count = requestCount * (isCheapest ? Self.cheapestFactor : 1)
                 for (name, request) in kinds {
                     try server.pinRecords(of: topic, partitionCount: partitionCount)
-                    let cost = try measure(server, count: count, request)
-                    show(name, shape.name, partitionCount, cost, of: count, &table)
+                    let series = try measure(server, count: count, request)
+                    show(name, shape.name, partitionCount, series.cost, of: series.count, &table)
                 }
             }
         }
         if !options.suite.writesJSON { print(table.lines.joined(separator: "\n")) }
     }
 
-    private func measure(
-        _ server: ProfiledServer, count: Int, _ request: () throws -> Void
-    ) throws -> CallProfile {
-        for _ in 0..<Self.warmUpCount { try request() }
-        _ = try server.takeProfile()
-        for _ in 0..<count { try request() }
-        return try server.takeProfile()
+    /// A sample of the load, or the growth of the journal, allocates in a burst, and the slower the machine
+    /// is, the more bursts fall into a series. So a series that allocates is followed by shorter ones, and
+    /// the cheapest counts. What the requests themselves allocate is in all of them.
+    private func measure(_ server: ProfiledServer, count: Int, _ request: () throws -> Void) throws -> Series
+    {
+        func series(of count: Int) throws -> Series {
+            for _ in 0..<count { try request() }
+            return Series(cost: try server.takeProfile(), count: count)
+        }
+        _ = try series(of: Self.warmUpCount)
+        var best = try series(of: count)
+        for _ in 0..<Self.repetitionCount where best.allocationsPerRequest > 0.25 {
+            let next = try series(of: count / 4)
+            if next.allocationsPerRequest < best.allocationsPerRequest { best = next }
+        }
+        return best
     }
 
     private func show(

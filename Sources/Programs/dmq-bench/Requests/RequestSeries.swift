@@ -12,6 +12,7 @@ final class RequestSeries {
     private let recordCount: Int
     /// Where the consumer goes on in each partition.
     private var fetchOffsets: [Offset]
+    private var endOffsets: [Offset]
     /// The partition that `follow` has written to last.
     private var followed = 0
     private var session: (id: Int32, epoch: Int32) = (0, 0)
@@ -27,6 +28,7 @@ final class RequestSeries {
         self.topic = topic
         self.recordCount = recordCount
         fetchOffsets = Array(repeating: .zero, count: partitionCount)
+        endOffsets = fetchOffsets
         batches = try ProducerTraffic(
             valueByteCount: valueByteCount, recordsPerBatch: recordCount, codec: .none, count: partitionCount,
             now: Timestamp(SystemClock().wallClockMilliseconds())
@@ -36,8 +38,9 @@ final class RequestSeries {
     /// Appends a batch to each partition.
     func produce() throws { try produce(to: batches.indices) }
 
-    /// Reads the next batch of each partition.
+    /// Reads the next batch of each partition, and the first one after the last.
     func fetch() throws {
+        if fetchOffsets == endOffsets { fetchOffsets = endOffsets.map { _ in .zero } }
         let before = fetchOffsets
         try consumer.send(request(for: batches.indices, waitMilliseconds: 0), version: Self.fetchVersion)
         _ = try receiveBatches()
@@ -50,7 +53,10 @@ final class RequestSeries {
     }
 
     /// A fetch of all partitions waits at their ends, and one of them gets a batch. librdkafka fetches so.
-    func follow() throws { try follow(with: request(for: batches.indices, waitMilliseconds: 30_000)) }
+    func follow() throws {
+        fetchOffsets = endOffsets
+        try follow(with: request(for: batches.indices, waitMilliseconds: 30_000))
+    }
 
     /// The same in a session, as Java's consumer does: the fetch names only the partition that has moved.
     func followInSession() throws {
@@ -80,6 +86,9 @@ final class RequestSeries {
         let response = try producer.receive(ProduceRequest.self, version: Self.produceVersion)
         for partition in response.responses.flatMap(\.partitionResponses) {
             try check(partition.errorCode)
+        }
+        for index in partitions {
+            endOffsets[index] = Offset(endOffsets[index].rawValue + Int64(recordCount))
         }
     }
 
