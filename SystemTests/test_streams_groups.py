@@ -118,6 +118,18 @@ def test_no_node_names_the_topics_of_a_group_to_a_user_that_may_not_describe_the
             assert ["salaries" in overview, "salaries" in group] == 2 * [kind == "Topic"]
 
 
+@pytest.mark.parametrize("is_join", [False, True])
+def test_a_late_heartbeat_frees_no_task_that_its_member_has_started_since(system, is_join):
+    site = with_records(system)
+    one = running(site)
+    late, two = (StreamsMember(site.address, counting("t"), name) for name in ("one", "two"))
+    late.epoch = 0 if is_join else one.epoch
+    assert (len(one.run()), two.run()) == (2, [])
+    late.run()
+    assert two.run() == []
+    eventually(lambda: len(one.run()) == len(two.run()) == 1)
+
+
 def test_health_says_why_a_group_is_not_ready(system):
     site = with_records(system)
     site.commit(1, "app")

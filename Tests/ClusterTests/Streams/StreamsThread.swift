@@ -120,10 +120,8 @@ final class StreamsThread: SimulatedClient {
         if simulation.metadata.topics["__consumer_offsets"]?.partitions[0].leader == coordinator {
             // The timers of a lane are less exact than the simulation's clock.
             sessionEnd = sent + (StreamsApplication.sessionMilliseconds - 50) * 1_000_000
-        }
-        // A coordinator accepts joins, the current epoch and the previous one.
-        if response.memberEpoch != epoch {
-            unanswered.removeAll { [epoch] in $0.epoch != 0 && $0.epoch < epoch }
+            // From now on, the coordinator recognizes joins and heartbeats of earlier epochs as late.
+            unanswered.removeAll { [epoch] in $0.epoch < epoch }
         }
         epoch = response.memberEpoch
         if let active = response.activeTasks, let standby = response.standbyTasks {

@@ -142,6 +142,7 @@ import Testing
         for code in [commit(1, "a", 2), commit(1, "b", 2), commit(0, "a", 4)] {
             #expect(code == .staleMemberEpoch)
         }
+        #expect(commit(1, "a", 3) == (inTransaction ? ErrorCode.staleMemberEpoch : ErrorCode.none))
         #expect(commit(0, "c", 3) == .unknownMemberID)
     }
 

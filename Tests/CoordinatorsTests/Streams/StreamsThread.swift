@@ -29,7 +29,7 @@ extension GroupNode {
     func converge(_ threads: StreamsThread...) { for _ in 0..<5 { for thread in threads { thread.beat() } } }
 }
 
-/// A member that behaves like Java's: it reports its tasks only after a change or a failure.
+/// A member that behaves like Java's: it reports its tasks only after a join, a change or a failure.
 final class StreamsThread {
     let node: GroupNode
     var join: StreamsGroupHeartbeatRequest
@@ -71,7 +71,8 @@ final class StreamsThread {
         if [.fencedMemberEpoch, .unknownMemberID].contains(response.errorCode) { (epoch, running) = (0, []) }
         if response.errorCode != .none { return response }
         missingTopics = missing.map { "\($0.name):\($0.partitions)" }
-        (epoch, endpointEpoch, reported) = (response.memberEpoch, response.endpointInformationEpoch, running)
+        if epoch != 0 { reported = running }
+        (epoch, endpointEpoch) = (response.memberEpoch, response.endpointInformationEpoch)
         if let active = response.activeTasks {
             running = TaskSet(active: active, standby: response.standbyTasks ?? [], warmup: [])
         }

@@ -113,9 +113,10 @@ extension GroupMachine {
         if isNewSubscription { draft.group.matches.forget(id) }
         let hasNewMatches = checkPermissions(of: updated, caller, &draft, now)
         bringUpToDate(&draft, isNewSubscription || hasNewMatches, now)
-        // A member's join may be a late copy of an old one, so it does not prove that partitions are free.
-        let isRejoining = isJoining && member.epoch > 0 && member.previousEpoch > 0
-        let next = draft.reconcile(updated, owned: isRejoining ? nil : owned)
+        let key = MemberKey(group: request.groupID, member: id)
+        let highestEpoch = heartbeatOrders[key, default: HeartbeatOrder()].note(
+            request.memberEpoch, stored: (member.epoch, member.previousEpoch))
+        let next = draft.reconcile(updated, owned: request.memberEpoch < highestEpoch ? nil : owned)
         note(next, before: member, in: request.groupID, now)
         // If the records create or convert the group, write them atomically, so that a crash cannot leave
         // half a group.
@@ -129,8 +130,7 @@ extension GroupMachine {
         let isAssignmentNew =
             isJoining
             ? !next.assigned.isEmpty : member.epoch != request.memberEpoch || next.assigned != member.assigned
-        let isTold =
-            tells(MemberKey(group: request.groupID, member: id), isAssignmentNew) || isJoining || isWhole
+        let isTold = tells(key, isAssignmentNew) || isJoining || isWhole
         return ConsumerGroupHeartbeatResponse(
             memberID: id, memberEpoch: next.epoch,
             heartbeatIntervalMilliseconds: Int32(clamping: heartbeatInterval(of: request.groupID)),

@@ -121,7 +121,12 @@ extension GroupMachine {
 
     private func stopWaiting(_ key: MemberKey) {
         for wait in [MemberWait.session, .revocation, .join, .sync] { stopWaiting(wait, key) }
+        forgetHeartbeats(of: key)
+    }
+
+    private func forgetHeartbeats(of key: MemberKey) {
         toldTwice.remove(key)
+        heartbeatOrders[key] = nil
     }
 
     func consumerTimer(
@@ -134,8 +139,7 @@ extension GroupMachine {
         }
         waits[name] = nil
         guard let group = consumerGroups[name.key.group], group.members[name.key.member] != nil else {
-            toldTwice.remove(name.key)
-            return
+            return forgetHeartbeats(of: name.key)
         }
         remove([name.key.member], from: group, now, &effects)
     }

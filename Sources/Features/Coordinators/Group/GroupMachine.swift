@@ -26,6 +26,7 @@ public final class GroupMachine: CoordinatorMachine {
     /// The consumer group members whose heartbeat responses can omit the assignment. Each new assignment is
     /// sent twice in case one response is lost, and these members have been sent theirs twice.
     var toldTwice: Set<MemberKey> = []
+    var heartbeatOrders: [MemberKey: HeartbeatOrder] = [:]
     let environment: any GroupEnvironment
     var offsets = OffsetTable()
     private(set) var deadlines = DeadlineQueue<GroupTimer>()

@@ -6,6 +6,8 @@ protocol HeartbeatGroup: AnyObject {
     var isEmpty: Bool { get }
     /// The tombstones that delete the empty group, without those of its offsets.
     var deletion: [GroupRecord] { get }
+    /// Whether a transactional commit needs the member to hold its partitions even in the current epoch.
+    var limitsTransactionsToOwners: Bool { get }
 
     func isSubscribed(to topic: String) -> Bool
 
@@ -27,6 +29,9 @@ extension HeartbeatGroup {
             if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
             // A commit may cross the heartbeat that raises the member's epoch (KIP-1251).
             if one.epoch < member.epoch, hasHeldAll(of: one, in: environment) { return nil }
+            if one.isInTransaction, limitsTransactionsToOwners, !hasHeldAll(of: one, in: environment) {
+                return .staleMemberEpoch
+            }
         }
         return epochProblem(of: one.member, one.epoch)
     }
@@ -49,6 +54,9 @@ extension ConsumerGroup: HeartbeatGroup {
     var isEmpty: Bool { members.isEmpty }
 
     var deletion: [GroupRecord] { tombstones.map { .consumer($0) } }
+
+    /// A consumer may commit offsets of any partition.
+    var limitsTransactionsToOwners: Bool { false }
 
     func standing(of member: String) -> (epoch: Int32, isClassic: Bool)? {
         members[member].map { ($0.epoch, $0.isClassic) }

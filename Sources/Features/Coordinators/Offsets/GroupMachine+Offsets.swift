@@ -11,7 +11,7 @@ struct Committer {
     let epoch: Int32
     /// The API version of OffsetCommit; nil for TxnOffsetCommit.
     let version: Int16?
-    /// The partitions of the commit, by topic. They are listed only for a stale epoch.
+    /// The partitions of the commit, by topic. They are listed only if their owner is checked.
     let topics: () -> [(name: String, partitions: [Int32])]
 
     init(_ request: OffsetCommitRequest, _ caller: GroupCaller) {

@@ -19,6 +19,7 @@ final class StreamsGroup: HeartbeatGroup {
         /// Whether the member has reported that it runs exactly its assignment. Until then every response
         /// repeats the assignment, because responses can be lost.
         var isConfirmed = false
+        var order = HeartbeatOrder()
 
         var deadline: Int64 { min(heartbeatDeadline, revocationDeadline) }
     }
@@ -155,6 +156,10 @@ final class StreamsGroup: HeartbeatGroup {
     }
 
     // MARK: Offsets
+
+    /// A report from before a task's start can equal the one that confirms its end. If the task is freed
+    /// too early for that reason, only its new owner may complete transactions.
+    var limitsTransactionsToOwners: Bool { true }
 
     func isSubscribed(to topic: String) -> Bool { !isEmpty && topology?.readers[topic] != nil }
 

@@ -187,17 +187,20 @@ struct StreamsHeartbeat {
 
     private mutating func reconcile() {
         var current = member.current
-        if request.isJoining {
-            // The member runs nothing, and may be in another process now, so each task is checked again.
+        let (sent, stored) = (request.memberEpoch, (current.epoch, current.previousEpoch))
+        let highestEpoch = group.sessions[request.memberID]?.order.note(sent, stored: stored) ?? sent
+        let hasMoved = member.metadata.processID != former?.metadata.processID
+        if request.isJoining, hasMoved || current.epoch == ConsumerMember.pausingEpoch {
+            // The member has restarted, perhaps in another process, so each task is checked again.
             current.assigned = []
             current.state = .unreleased
         }
         if !current.isReconciled(to: targetEpoch) { workCount += target.count }
-        current.reconcile(to: target, epoch: targetEpoch, owned: owned) {
+        current.reconcile(to: target, epoch: targetEpoch, owned: sent < highestEpoch ? nil : owned) {
             group.isFree($0, for: formerID, in: member.metadata.processID)
         }
         if current == former?.current { return }
-        current.previousEpoch = request.memberEpoch
+        current.previousEpoch = highestEpoch
         member.current = current
         records.append(.current(member: request.memberID, current.value))
     }

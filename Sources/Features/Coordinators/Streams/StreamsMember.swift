@@ -73,13 +73,12 @@ struct TaskAssignment: Equatable {
     mutating func reconcile(
         to target: TaskSet, epoch targetEpoch: Int32, owned: TaskSet?, isFree: (TaskCopy) -> Bool
     ) {
-        func mayRun(anyOf tasks: TaskSet) -> Bool { !tasks.isEmpty && owned?.isDisjoint(with: tasks) != true }
-        if isReconciled(to: targetEpoch) || mayRun(anyOf: revoking) { return }
+        if isReconciled(to: targetEpoch) || awaitsRevocation(owned) { return }
         // The new epoch fences late commits for the tasks that the member has just released.
         if !revoking.isEmpty, epoch < targetEpoch { epoch += 1 }
         revoking = assigned.subtracting(target)
         assigned.subtract(revoking)
-        if mayRun(anyOf: revoking) {
+        if awaitsRevocation(owned) {
             state = .unrevoked
             return
         }
@@ -90,6 +89,14 @@ struct TaskAssignment: Equatable {
             if one.role == .active { heldSince[one.task] = epoch }
         }
         state = assigned.count == target.count ? .stable : .unreleased
+    }
+
+    /// A report that lacks tasks which the member keeps is late, or the member is still starting an earlier
+    /// assignment. Either way it may run the revoked tasks, and will report again.
+    private func awaitsRevocation(_ owned: TaskSet?) -> Bool {
+        if revoking.isEmpty { return false }
+        guard let owned else { return true }
+        return !owned.isDisjoint(with: revoking) || !assigned.isSubset(of: owned)
     }
 }
 
