@@ -24,6 +24,22 @@ import Testing
         #expect(node.log.records.count == recordCount)
     }
 
+    @Test("an expression that has become too costly for a new coordinator keeps its topics, and gains more")
+    func costlyAfterReload() throws {
+        let node = try GroupNode(topics: ["topic": 2])
+        var client = ConsumerClient("a")
+        try client.enter(node, topics: nil, pattern: "t.*")
+        try node.crash()
+        node.machine.patternCostLimit = 1
+        let other = node.ask(.enter("b", topics: nil, pattern: "to.*"))
+        #expect(other.beat?.errorCode == .invalidRegularExpression)
+        try client.beat(node)
+        #expect(client.owned.count == 2)
+        node.setTopic("third", 1)
+        try client.beat(node)
+        #expect(client.owned.count == 3)
+    }
+
     @Test(
         "members get exactly the permitted topics while ACLs, topics and coordinators change",
         arguments: Seeds.range(10))

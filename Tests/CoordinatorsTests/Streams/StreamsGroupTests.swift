@@ -39,7 +39,8 @@ import Testing
             { $0[1].repartitionSourceTopics[0].partitions = .max },
             { $0[0].copartitionGroups = [.init(sourceTopics: [1])] },
             { $0[1].copartitionGroups = [.init(repartitionSourceTopics: [-1])] },
-            { $0[0].sourceTopics = ["wide"] },
+            { $0[0].sourceTopics = ["wide"] }, { $0[0].sourceTopics = ["in", "in"] },
+            { $0[1].sourceTopics = ["keyed"] },
             { $0 = (0...1_000).map { .init(subtopologyID: "\($0)", sourceTopics: ["in"]) } },
             { $0[0].sourceTopics = Array(repeating: "in", count: 10_001) },
             {
@@ -73,6 +74,23 @@ import Testing
         #expect(TopologyPlan(StreamsTopology(sent), topics).missingTopics.map(\.partitions) == [2, 5])
         sent.subtopologies[0].repartitionSourceTopics[0].partitions = 3
         #expect(TopologyPlan(StreamsTopology(sent), topics).obstacle?.code == .wrongPartitionCounts)
+    }
+
+    @Test("a repartition topic keeps a count that can have been derived, which changes no other topic's")
+    func keptCounts() {
+        let sent = SentTopology(subtopologies: [
+            .init(subtopologyID: "0", sourceTopics: ["small"], repartitionSinkTopics: ["a"]),
+            .init(
+                subtopologyID: "1", repartitionSinkTopics: ["b"], repartitionSourceTopics: [.init(name: "a")]),
+            .init(subtopologyID: "2", sourceTopics: ["large"], repartitionSourceTopics: [.init(name: "b")]),
+        ])
+        func plan(existing count: Int32) -> TopologyPlan {
+            TopologyPlan(StreamsTopology(sent), TableOfTopics(["small": 2, "large": 5, "a": count]))
+        }
+        #expect(plan(existing: 0).missingTopics.map(\.partitions) == [2, 2])
+        #expect(plan(existing: 5).missingTopics.map(\.partitions) == [2])
+        #expect(plan(existing: 5).taskCounts["1"] == 5)
+        #expect(plan(existing: 3).obstacle?.code == .wrongPartitionCounts)
     }
 
     @Test("only an empty group takes another topology, and a shutdown lasts until the group is empty")

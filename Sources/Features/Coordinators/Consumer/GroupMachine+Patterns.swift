@@ -10,7 +10,7 @@ extension GroupMachine {
         if draft.patternCounts[pattern] != nil { return }
         do throws(PatternError) {
             var compiled = try TopicPattern(pattern)
-            draft.group.matches.topics[pattern] = try compiled.matches(among: countedTopicNames())
+            draft.group.matches.topics[pattern] = try matchAllTopics(&compiled)
         } catch {
             throw GroupRefusal(
                 .invalidRegularExpression,
@@ -18,10 +18,10 @@ extension GroupMachine {
         }
     }
 
-    private func countedTopicNames() -> [String] {
+    private func matchAllTopics(_ pattern: inout TopicPattern) throws(PatternError) -> NameSet {
         let names = environment.topicNames
         workCount += names.count
-        return names
+        return try pattern.matches(among: names, costLimit: patternCostLimit)
     }
 
     /// Reports a change of ACLs. Each member's next heartbeat checks its permissions again.
@@ -98,7 +98,7 @@ extension GroupMachine {
                     if matches { names.insert(name) } else { names.remove(name) }
                 }
             } else {
-                let all = try? compiled.matches(among: countedTopicNames())
+                let all = try? matchAllTopics(&compiled)
                 names = all ?? known ?? draft.patterns[pattern] ?? []
             }
             guard names != known else { continue }

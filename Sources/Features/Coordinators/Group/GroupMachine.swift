@@ -28,6 +28,8 @@ public final class GroupMachine: CoordinatorMachine {
     var toldTwice: Set<MemberKey> = []
     var heartbeatOrders: [MemberKey: HeartbeatOrder] = [:]
     let environment: any GroupEnvironment
+    /// The steps that matching an expression against all topics may take. Tests lower it.
+    var patternCostLimit = TopicPattern.costLimit
     var offsets = OffsetTable()
     private(set) var deadlines = DeadlineQueue<GroupTimer>()
     private var nextSerial: UInt64 = 0

@@ -42,7 +42,7 @@ public struct TopicPattern {
     private static let stageLimit = 400
     /// The maximum number of steps for matching a list of names. This many steps take about 0.1 seconds. A
     /// typical name takes a few dozen steps.
-    private static let costLimit = 20_000_000
+    static let costLimit = 20_000_000
 
     public init(_ pattern: String) throws(PatternError) {
         let node = try PatternParser.parse(pattern)
@@ -117,10 +117,14 @@ public struct TopicPattern {
 
     /// The names that match. Throws if that takes too many steps.
     public mutating func matches(among names: some Sequence<String>) throws(PatternError) -> NameSet {
+        try matches(among: names, costLimit: Self.costLimit)
+    }
+
+    mutating func matches(among names: some Sequence<String>, costLimit: Int) throws(PatternError) -> NameSet {
         var result: NameSet = []
         for name in names {
-            if matches(name, costLimit: Self.costLimit) { result.insert(name) }
-            if cost > Self.costLimit { throw .tooCostly }
+            if matches(name, costLimit: costLimit) { result.insert(name) }
+            if cost > costLimit { throw .tooCostly }
         }
         return result
     }
