@@ -116,6 +116,20 @@ import Testing
         }
     }
 
+    @Test("a new process gets its share of standbys if each task has two")
+    func newProcess() throws {
+        let plan = TopologyPlan(StreamsTopology(.counting), try GroupNode.forStreams(partitions: 350).topics)
+        var settings = StreamsGroupSettings()
+        settings.standbyCount = 2
+        var tasks = [TaskSet](repeating: [], count: 5)
+        for count in [6, 7] {
+            let members = (0..<count).map { StreamsGroupMemberMetadataValue(processID: "\($0)") }
+            tasks = StickyTaskAssignor.assign(plan, to: members, previous: tasks + [[]], settings)
+        }
+        let standbys = tasks[6].filter { $0.role == .standby }
+        #expect(standbys.count >= 95)
+    }
+
     @Test("the tasks of a lost process go to their standbys")
     func failover() throws {
         let node = try GroupNode.forStreams(partitions: 3)

@@ -103,10 +103,15 @@ struct StickyTaskAssignor {
         guard count > 0 else { return }
         let stateful = entries.indices.filter { entries[$0].isStateful }
         let quota = Int64((entries.count + stateful.count * count - 1) / loads.taskCounts.count + 1)
-        for place in stateful where !entries[place].formerHolders.isEmpty {
-            while entries[place].holders.count <= count, let best = bestStandby(place),
-                let member = memberWithState(place, asDistantAs: best, below: quota)
-            {
+        // The last tasks lose standbys to the quota, and a new process can take only one copy of each. So
+        // tasks that have just moved come first, and each keeps one standby before any keeps two.
+        func hasMoved(_ place: Int) -> Bool { entries[place].holders.first != entries[place].formerActive }
+        let order = stateful.filter(hasMoved) + stateful.filter { !hasMoved($0) }
+        for rank in 1...count {
+            for place in order where !entries[place].formerHolders.isEmpty {
+                guard entries[place].holders.count == rank, let best = bestStandby(place),
+                    let member = memberWithState(place, asDistantAs: best, below: quota)
+                else { continue }
                 give(place, to: member)
             }
         }
