@@ -81,7 +81,8 @@ import Testing
         let sent = SentTopology(subtopologies: [
             .init(subtopologyID: "0", sourceTopics: ["small"], repartitionSinkTopics: ["a"]),
             .init(
-                subtopologyID: "1", repartitionSinkTopics: ["b"], repartitionSourceTopics: [.init(name: "a")]),
+                subtopologyID: "1", repartitionSinkTopics: ["b"],
+                repartitionSourceTopics: [.init(name: "a")]),
             .init(subtopologyID: "2", sourceTopics: ["large"], repartitionSourceTopics: [.init(name: "b")]),
         ])
         func plan(existing count: Int32) -> TopologyPlan {
@@ -196,6 +197,26 @@ import Testing
         #expect(try [node.offset("keyed", 0), node.offset("log", 0)] == [7, -1])
         node.advance(milliseconds: 600_000)
         #expect(node.machine.groupCount == 0)
+    }
+
+    @Test("a change of one endpoint builds one row, and another topology gets new rows")
+    func endpointRows() throws {
+        let node = try GroupNode.forStreams()
+        let all = ["a", "b", "c"].map { StreamsThread($0, node) }
+        for thread in all { thread.join.userEndpoint = .init(host: thread.join.memberID, port: 1) }
+        node.converge(all[0], all[1], all[2])
+        let count = try #require(node.streams?.endpoints.builtRowCount)
+        let response = all[0].beat { $0.userEndpoint = .init(host: "a", port: 2) }
+        #expect(response.partitionsByUserEndpoint?.count == 3)
+        #expect(node.streams?.endpoints.builtRowCount == count + 1)
+        for names in [["in", "log"], ["log", "in"]] {
+            for thread in all { thread.leave() }
+            all[0].join.topology?.subtopologies = zip(["0", "1"], names).map {
+                .init(subtopologyID: $0, sourceTopics: [$1])
+            }
+            let row = all[0].beat().partitionsByUserEndpoint?.first
+            #expect(row?.activePartitions.map(\.topic) == names)
+        }
     }
 
     @Test("an endpoint has one row with the partitions of all its threads, and members learn of each change")

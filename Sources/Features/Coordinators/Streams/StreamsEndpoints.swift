@@ -5,10 +5,21 @@ internal import Queues
 /// The partitions that each endpoint of an application serves, for interactive queries.
 struct StreamsEndpoints {
     typealias Response = StreamsGroupHeartbeatResponse
+    typealias Row = Response.EndpointToPartitions
+
+    private struct Entry {
+        var row: Row
+        /// The tasks from which the row was built, by member.
+        var tasks: NameDictionary<TaskSet> = [:]
+    }
 
     /// The sum of the hashes of all members that have an endpoint.
     private var digest: UInt64 = 0
-    private var lastRows: (epoch: Int32, rows: [Response.EndpointToPartitions])?
+    private var lastRows: (epoch: Int32, rows: [Row])?
+    /// The last rows by address, and the topics for which they were built.
+    private var entries: NameDictionary<Entry> = [:]
+    private var topicsHash: Int64 = 0
+    private(set) var builtRowCount = 0
 
     mutating func replace(_ old: StreamsMember?, with new: StreamsMember?) {
         digest &+= Self.change(old, new)
@@ -39,17 +50,19 @@ struct StreamsEndpoints {
     }
 
     /// The threads of a process share one row, because the Java client keeps only an endpoint's last row.
-    mutating func rows(epoch: Int32, _ plan: TopologyPlan, members: () -> [StreamsMember]) -> [Response
-        .EndpointToPartitions]
+    /// Nearly each heartbeat of a rebalance changes a row, so the others are not built again.
+    mutating func rows(epoch: Int32, _ plan: TopologyPlan, members: () -> NameDictionary<StreamsMember>)
+        -> [Row]
     {
         if let lastRows, lastRows.epoch == epoch { return lastRows.rows }
-        var served: NameDictionary<(endpoint: Response.Endpoint, tasks: TaskSet)> = [:]
-        for member in members() {
+        var served: NameDictionary<Entry> = [:]
+        for (id, member) in members() {
             guard let own = member.metadata.userEndpoint else { continue }
-            let endpoint = Response.Endpoint(host: own.host, port: own.port)
-            served["\(own.host):\(own.port)", default: (endpoint, [])].tasks.formUnion(
-                member.current.assigned)
+            let empty = Entry(row: Row(userEndpoint: .init(host: own.host, port: own.port)))
+            served["\(own.host):\(own.port)", default: empty].tasks[id] = member.current.assigned
         }
+        let known = topicsHash == plan.topicsHash ? entries : [:]
+        (entries, topicsHash) = ([:], plan.topicsHash)
         let inputs = NameDictionary(plan.topology.parts.map { ($0.subtopologyID, $0.inputs) }) { $1 }
         func partitions(_ list: Response.TaskIDs) -> [Response.TopicPartition] {
             (inputs[list.subtopologyID] ?? []).compactMap { name in
@@ -59,10 +72,19 @@ struct StreamsEndpoints {
                 return numbers.isEmpty ? nil : Response.TopicPartition(topic: name, partitions: numbers)
             }
         }
-        let rows = served.sorted { $0.key < $1.key }.map { _, row in
-            Response.EndpointToPartitions(
-                userEndpoint: row.endpoint, activePartitions: row.tasks.lists(.active).flatMap(partitions),
-                standbyPartitions: row.tasks.lists(.standby).flatMap(partitions))
+        var rows: [Row] = []
+        for (address, var entry) in served.sorted(by: { $0.key < $1.key }) {
+            // Unchanged sets share their storage, which makes this comparison cheap.
+            if let old = known[address], old.tasks == entry.tasks {
+                entry.row = old.row
+            } else {
+                let tasks = TaskSet(entry.tasks.values.joined())
+                entry.row.activePartitions = tasks.lists(.active).flatMap(partitions)
+                entry.row.standbyPartitions = tasks.lists(.standby).flatMap(partitions)
+                builtRowCount += 1
+            }
+            entries[address] = entry
+            rows.append(entry.row)
         }
         lastRows = (epoch, rows)
         return rows

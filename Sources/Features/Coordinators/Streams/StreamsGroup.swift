@@ -136,7 +136,8 @@ final class StreamsGroup: HeartbeatGroup {
         endpoints.replace(old, with: member)
         members[id] = member
         if member == nil { sessions[id] = nil }
-        if isEmpty { (shutdownRequester, creationFailure) = (nil, nil) }
+        // The next members may bring a topology in which the same tasks read other topics.
+        if isEmpty { (shutdownRequester, creationFailure, endpoints) = (nil, nil, StreamsEndpoints()) }
     }
 
     /// The records that remove members. The epoch comes first, in case only a part of them is written.

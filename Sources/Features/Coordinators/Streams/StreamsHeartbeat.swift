@@ -225,7 +225,7 @@ struct StreamsHeartbeat {
         if epoch != request.endpointInformationEpoch {
             response.partitionsByUserEndpoint = group.endpoints.rows(epoch: epoch, plan) {
                 for one in group.members.values { workCount += 1 + one.current.assigned.count }
-                return Array(members.values)
+                return members
             }
         }
         return response

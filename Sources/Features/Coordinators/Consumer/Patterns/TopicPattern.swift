@@ -120,7 +120,8 @@ public struct TopicPattern {
         try matches(among: names, costLimit: Self.costLimit)
     }
 
-    mutating func matches(among names: some Sequence<String>, costLimit: Int) throws(PatternError) -> NameSet {
+    mutating func matches(among names: some Sequence<String>, costLimit: Int) throws(PatternError) -> NameSet
+    {
         var result: NameSet = []
         for name in names {
             if matches(name, costLimit: costLimit) { result.insert(name) }
