@@ -131,10 +131,11 @@ struct ConsumerGroupTests {
         let client = try node.client()
         #expect(try alter(client, "heartbeat.interval.ms", "14000").0 == .none)
         let found = try settings(client).filter { $0.name.hasPrefix("consumer.") }
-        #expect(found.map(\.name) == ["consumer.heartbeat.interval.ms", "consumer.session.timeout.ms"])
-        #expect(found.map(\.value) == ["14000", "45000"])
+        let names = ["assignment.interval.ms", "heartbeat.interval.ms", "session.timeout.ms"]
+        #expect(found.map(\.name) == names.map { "consumer.\($0)" })
+        #expect(found.map(\.value) == ["1000", "14000", "45000"])
         // DYNAMIC_GROUP_CONFIG and DEFAULT_CONFIG.
-        #expect(found.map(\.configSource) == [8, 5])
+        #expect(found.map(\.configSource) == [5, 8, 5])
         node.stop()
     }
 

@@ -94,8 +94,10 @@ struct DynamicSettingTests {
         "local.retention.bytes",
     ]
 
-    /// These show only when records are uploaded or rejected: see the tests of tiered storage and queues.
+    /// These show only when records are uploaded or rejected, or when members join: see the tests of tiered
+    /// storage, queues and streams groups.
     private static let withTraffic = [
+        "group.streams.assignment.interval.ms",
         "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
         "remote.list.offsets.request.timeout.ms", "dmq.remote.upload.interval.ms",
         "dmq.remote.restore.folder", "errors.deadletterqueue.group.enable",

@@ -12,7 +12,7 @@ public enum SettingsPage {
         public let reason: String
     }
 
-    /// The defaults that differ from those of Kafka 4.1, with the reasons.
+    /// The defaults that differ from those of Kafka 4.3, with the reasons.
     public static let differences: [Difference] = [
         Difference(name: "process.roles", kafka: "", reason: "a node without settings is a whole cluster"),
         Difference(name: "node.id", kafka: "-1", reason: "a node without settings works"),

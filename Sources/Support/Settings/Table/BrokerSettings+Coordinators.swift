@@ -86,7 +86,8 @@ extension BrokerSettings {
         title: "Consumer groups",
         introduction: "For the group coordinator and its topic, `__consumer_offsets`. A group with the "
             + "consumer protocol can have its own `consumer.session.timeout.ms` and "
-            + "`consumer.heartbeat.interval.ms`.",
+            + "`consumer.heartbeat.interval.ms`. A group's `consumer.assignment.interval.ms` and "
+            + "`share.assignment.interval.ms` are stored, and have no effect.",
         settings: [
             offsetsPartitions.descriptor, offsetsReplicationFactor.descriptor,
             offsetsSegmentBytes.descriptor, offsetsCompressionCodec.descriptor,

@@ -19,7 +19,7 @@ extension BrokerSettings {
         "group.streams.max.heartbeat.interval.ms", default: 15_000, .atLeast(1), .milliseconds,
         meaning: "the highest `streams.heartbeat.interval.ms` that can be set for a group")
     public static let streamsAssignmentMilliseconds = BrokerSetting<Int>(
-        "group.streams.assignment.interval.ms", default: 1000, .atLeast(0), .milliseconds,
+        "group.streams.assignment.interval.ms", default: 1000, .atLeast(0), .milliseconds, .clusterWide,
         meaning: "the shortest time, in milliseconds, between two assignments of a streams group")
     public static let streamsMinimumAssignmentMilliseconds = BrokerSetting<Int>(
         "group.streams.min.assignment.interval.ms", default: 0, .atLeast(0), .milliseconds,

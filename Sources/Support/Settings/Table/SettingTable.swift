@@ -48,6 +48,9 @@ public enum SettingTable {
         of name: String, value: String, _ scope: SettingScope, inFile: Bool = false
     ) throws(SettingError) -> Meaning {
         if let descriptor = descriptor(name, scope) {
+            if inFile, trimmed(value).isEmpty, SubstituteValues.mayBeEmpty(descriptor) {
+                return .ignored(reason: "it is empty")
+            }
             guard let text = SubstituteValues.text(for: value, of: descriptor) else {
                 return .setting(descriptor)
             }

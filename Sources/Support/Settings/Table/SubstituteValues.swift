@@ -23,11 +23,15 @@ enum SubstituteValues {
             "log.retention.minutes", "log.retention.hours", "metadata.max.retention.bytes",
             "metadata.max.retention.ms", "connections.max.idle.ms"),
         Rule(Int64.min...0, -1, "queued.max.request.bytes"),
-        Rule(Int64.min ... -1, 0, "connections.max.reauth.ms"),
+        Rule(
+            Int64.min ... -1, 0, "connections.max.reauth.ms", "group.initial.rebalance.delay.ms",
+            "group.min.session.timeout.ms"),
         // These only tune buffers, pauses and threads.
         Rule(
-            0...0, 1, "replica.fetch.min.bytes", "replica.fetch.max.bytes", "replica.fetch.wait.max.ms",
-            "replica.fetch.response.max.bytes", "controller.quorum.election.backoff.max.ms",
+            0...0, 1, "replica.fetch.max.bytes", "replica.fetch.response.max.bytes",
+            "controller.quorum.election.backoff.max.ms"),
+        Rule(
+            Int64.min...0, 1, "replica.fetch.min.bytes", "replica.fetch.wait.max.ms",
             "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms",
             "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
         Rule(
@@ -42,16 +46,37 @@ enum SubstituteValues {
         // Kafka writes no periodic checkpoints then. Compaction needs them here.
         Rule(
             0...0, 60_000, "log.flush.offset.checkpoint.interval.ms",
-            "log.flush.start.offset.checkpoint.interval.ms", "replica.high.watermark.checkpoint.interval.ms"),
+            "log.flush.start.offset.checkpoint.interval.ms"),
+        Rule(Int64.min...0, 60_000, "replica.high.watermark.checkpoint.interval.ms"),
     ]
 
     /// Lists from which Kafka removes repeated words.
-    private static let sets = ["cleanup.policy", "log.cleanup.policy", "process.roles"]
+    private static let sets = [
+        "cleanup.policy", "log.cleanup.policy", "process.roles", "log.dir", "log.dirs",
+    ]
+
+    /// Fractions for which any positive value works in Kafka.
+    private static let fractions = [
+        "log.cleaner.io.buffer.load.factor", "log.cleaner.io.max.bytes.per.second",
+    ]
+
+    /// Whether an empty value in a file counts as not set. Templates leave the secrets that they do not need
+    /// empty. A listener's empty key or certificate is not among them: the general one would take its place.
+    static func mayBeEmpty(_ setting: SettingDescriptor) -> Bool {
+        let name = setting.name
+        return setting.isSensitive
+            && (name.hasPrefix("ssl.") || name.hasSuffix(".password") || name.hasPrefix("delegation."))
+    }
 
     /// The value that applies in place of `given`; nil if that is valid, or is to be refused.
     static func text(for given: String, of setting: SettingDescriptor) -> String? {
         if setting.bounds.contains(given) { return nil }
         if sets.contains(setting.name) { return setting.text(fromStored: given) }
+        if fractions.contains(setting.name), case .numbers(let range) = setting.bounds,
+            let number = Double(trimmed(given)), number > 0, number < range.lowerBound
+        {
+            return "\(range.lowerBound)"
+        }
         guard let number = Int64(trimmed(given)) else { return nil }
         return rules.first { $0.given ~= number && $0.names.contains(setting.name) }.map { "\($0.used)" }
     }

@@ -9,6 +9,8 @@ public struct GroupSetting: Sendable {
         /// A list whose default is a setting of the broker.
         case list(BrokerSetting<[String]>)
         case number(default: Int64, ClosedRange<Int64>)
+        /// A number of Kafka's that has no effect here. It is stored and reported, because programs read it.
+        case idle(default: Int)
         case flag(default: Bool)
         case text(default: String, expected: String, isValid: @Sendable (String, SettingValues) -> Bool)
     }
@@ -37,12 +39,17 @@ public struct GroupSetting: Sendable {
         least: BrokerSettings.consumerGroupMinimumHeartbeatMilliseconds,
         most: BrokerSettings.consumerGroupMaximumHeartbeatMilliseconds)
 
-    public static let all: [GroupSetting] = [session, heartbeat] + ofShareGroups + ofStreamsGroups
+    private static let idle = ["consumer.assignment.interval.ms", "share.assignment.interval.ms"].map {
+        GroupSetting($0, .idle(default: 1000), meaning: "not applicable: assignments wait for no interval")
+    }
+
+    public static let all: [GroupSetting] = Array(
+        [[session, heartbeat], ofShareGroups, ofStreamsGroups, idle].joined())
 
     /// The type that DescribeConfigs reports.
     public var type: SettingType {
         switch values {
-        case .inherited: .int
+        case .inherited, .idle: .int
         case .list: .list
         case .number: .long
         case .flag: .boolean
@@ -56,15 +63,17 @@ public struct GroupSetting: Sendable {
         case .inherited(let common, _, _): String(broker[common])
         case .list(let common): broker[common].joined(separator: ",")
         case .number(let value, _): String(value)
+        case .idle(let value): String(value)
         case .flag(let value): String(value)
         case .text(let value, _, _): value
         }
     }
 
-    /// The group's override of a number, or nil if it has none. Clamped, because the broker's bounds may have
-    /// changed since it was set.
+    /// The group's override of a number, or nil if none applies. Clamped, because the broker's bounds may
+    /// have changed since it was set.
     public func value(in own: [String: String], _ broker: SettingValues) -> Int64? {
         guard let number = own[name].flatMap({ Int64(trimmed($0)) }) else { return nil }
+        if case .idle = values { return nil }
         guard case .inherited(_, let least, let most) = values else { return number }
         let (low, high) = Self.bounds(least, most, broker)
         return max(Int64(low), min(number, Int64(high)))
@@ -116,6 +125,9 @@ public struct GroupSetting: Sendable {
             guard let least else { return "\(expected), as the broker's \(most.name) has it" }
             return "\(expected), as the broker's \(least.name) and \(most.name) have it"
         case .list: return nil
+        case .idle:
+            if let number = Int32(text), number >= 0 { return nil }
+            return "a whole number from 0 to \(Int32.max)"
         case .number(_, let range):
             if let number = Int64(text), range.contains(number) { return nil }
             return "a whole number from \(range.lowerBound) to \(range.upperBound)"

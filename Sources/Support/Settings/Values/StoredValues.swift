@@ -42,6 +42,7 @@ extension SettingDescriptor {
         case .double:
             // Java accepts the suffixes of its literals.
             if let last = text.last, "dDfF".contains(last) { text.removeLast() }
+            text = SubstituteValues.text(for: text, of: self) ?? text
         case .boolean, .string, .password: break
         }
         return (try? check(text)) == nil ? nil : text
