@@ -252,6 +252,26 @@ def test_the_image_takes_users_from_a_jaas_file(system, encoding):
     assert refused.status == 2 and "line 7: a value has no closing quote" in refused.output
 
 
+def test_plain_is_not_offered_where_the_jaas_file_has_no_users_for_it(system):
+    file = system.new_path("jaas.conf")
+    file.write_text(f"""
+        KafkaServer {{ org.apache.kafka.common.security.scram.ScramLoginModule required; }};
+        two.KafkaServer {{ {PLAIN} user_bob="builder"; }};
+    """)
+    variables = {
+        "DMQ_IN_IMAGE": "true",
+        "DMQ_LOG_DIRS": system.new_path("data"),
+        "KAFKA_OPTS": f"-Djava.security.auth.login.config={file}",
+        "KAFKA_LISTENERS": "ONE://127.0.0.1:0,TWO://127.0.0.1:0",
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "ONE:SASL_PLAINTEXT,TWO:SASL_PLAINTEXT",
+        "KAFKA_SASL_ENABLED_MECHANISMS": "SCRAM-SHA-512,PLAIN",
+    }
+    assert "no users" in check(system, variables | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"}).output
+    broker, log = start(system, variables)
+    assert [logs_in(system, each, "PLAIN", "bob", "builder") for each in broker.addresses] == [False, True]
+    assert "listener ONE does not offer PLAIN" in log.read_text()
+
+
 @pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-512"])
 def test_three_nodes_of_the_image_have_the_users_of_bitnamis_variables(system, mechanism):
     clients, quorum = ([f"127.0.0.1:{free_port()}" for _ in range(3)] for _ in range(2))

@@ -44,6 +44,7 @@ struct ImageSecurity {
                 unmetSafeguards.append("the JAAS file in \(name) is not read; name it in KAFKA_OPTS")
             }
             addBitnamiLogins(listeners, plan)
+            if let path = loginFilePath, unmetSafeguards.isEmpty { removePlain(ifMissingIn: path, plan) }
         } else if self.environment["KAFKA_CLIENT_USERS"] != nil, plan.roles.contains(.broker) {
             unmetSafeguards.append(
                 "KAFKA_CLIENT_USERS is ignored: no listener uses SASL; add one, or remove it")
@@ -59,9 +60,11 @@ struct ImageSecurity {
     }
 
     private mutating func add(_ key: String, _ value: String?, from source: String) {
-        guard let value, !isSet(key), !variables.contains(where: { $0.key == key }) else { return }
+        guard let value, !hasValue(key) else { return }
         variables.append(SettingVariable(name: source, convention: .apache, key: key, value: value))
     }
+
+    private func hasValue(_ key: String) -> Bool { isSet(key) || variables.contains { $0.key == key } }
 
     private func isSet(_ key: String) -> Bool {
         settings.texts(in: .file)[key] != nil || settings.texts(in: .commandLine)[key] != nil
@@ -112,6 +115,21 @@ struct ImageSecurity {
                     \.options)
                 addLogin(listener, mechanism, options, from: path)
             }
+        }
+    }
+
+    /// With a JAAS file, Kafka starts although PLAIN has no module there, and admits nobody with it. A
+    /// listener that has other mechanisms then offers only those.
+    private mutating func removePlain(ifMissingIn path: String, _ plan: ListenerPlan) {
+        let (setting, plain) = (BrokerSettings.saslMechanisms, SaslMechanism.plain.name)
+        let others = settings[setting].filter { $0 != plain }
+        guard !others.isEmpty, others != settings[setting] else { return }
+        for listener in plan.listeners.filter(\.securityProtocol.hasSasl).map(\.name) {
+            let key = "listener.name.\(listener.lowercased()).\(setting.name)"
+            let users = SettingValues.loginConfigurationName(listener: listener, mechanism: plain)
+            if hasValue(key) || hasValue(users) { continue }
+            add(key, others.joined(separator: ","), from: path)
+            warnings.append("listener \(listener) does not offer PLAIN: \(path) has no users for it")
         }
     }
 
