@@ -227,3 +227,16 @@ def test_only_log_directories_can_be_cordoned(two_disks):
     for value in (str(path), "*", None):
         assert alter(address, BROKER, "1", {"cordoned.log.dirs": value}) == ErrorCode.none
     assert alter(address, BROKER, "1", {"cordoned.log.dirs": f"{path},{path}x"}) == ErrorCode.invalid_request
+
+
+def test_a_separate_controller_keeps_the_brokers_factor_of_an_internal_topic(system):
+    cluster = with_separate_controller(system, {}, {"offsets.topic.replication.factor": 1})
+
+    def factors(topic):
+        return {len(partition.replica_nodes) for partition in partitions(cluster.addresses[2], topic)}
+
+    for topic in ("__consumer_offsets", "__transaction_state"):
+        factors(topic)
+    cluster.start(4)
+    wait_for("the growth of the other topic", lambda: factors("__transaction_state") == {3})
+    assert factors("__consumer_offsets") == {1}

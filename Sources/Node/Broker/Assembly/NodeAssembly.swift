@@ -221,6 +221,7 @@ final class NodeAssembly: @unchecked Sendable {
             wasShutDownCleanly: false)
         command.describeLastRun(store, configuration.settings)
         command.features[BrokerImage.verificationFeature] = 0...1
+        command.features.merge(InternalTopics.factorFeatures(configuration.settings)) { $1 }
         return command
     }
 

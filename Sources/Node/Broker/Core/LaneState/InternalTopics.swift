@@ -18,6 +18,9 @@ enum InternalTopics {
         var minimumInSyncReplicas: BrokerSetting<Int>?
         /// False if its coordinators delete old records themselves.
         var isCompacted = true
+
+        /// The feature in a broker's registration whose highest level is the broker's `replicationFactor`.
+        var factorFeature: String { "dmq." + replicationFactor.name }
     }
 
     private static let definitions = [
@@ -85,6 +88,23 @@ enum InternalTopics {
         return Int16(clamping: min(GrowReplicas.usualFactor, max(1, core.metadata.brokers.unfenced.count)))
     }
 
+    /// The replication factors that are set on this broker, as features for its registration. Kafka's
+    /// controllers do not need these settings, so a separate controller often lacks them.
+    static func factorFeatures(_ settings: SettingValues) -> [String: ClosedRange<Int16>] {
+        var features: [String: ClosedRange<Int16>] = [:]
+        for definition in definitions where settings[definition.replicationFactor] > 0 {
+            features[definition.factorFeature] = 0...settings[definition.replicationFactor]
+        }
+        return features
+    }
+
+    /// The usual factor, unless every broker has registered a lower one.
+    private static func factorOfBrokers(_ definition: Definition, _ image: MetadataImage) -> Int {
+        let feature = definition.factorFeature
+        let factors: [Int16] = image.brokers.sorted.map { $0.features[feature]?.upperBound ?? .max }
+        return min(GrowReplicas.usualFactor, Int(factors.max() ?? .max))
+    }
+
     /// The command that adds replicas as brokers join, with the factors that internal topics grow to.
     static func growReplicas(_ settings: SettingValues, _ image: MetadataImage, joined: Int32?)
         -> GrowReplicas
@@ -92,7 +112,8 @@ enum InternalTopics {
         var command = GrowReplicas(joined: joined)
         for definition in definitions {
             let factor = Int(settings[definition.replicationFactor])
-            command.internalFactors[definition.topic.name] = factor > 0 ? factor : GrowReplicas.usualFactor
+            command.internalFactors[definition.topic.name] =
+                factor > 0 ? factor : factorOfBrokers(definition, image)
         }
         if image.ownsSchemaTopic { command.internalFactors[SchemaTopic.name] = GrowReplicas.usualFactor }
         return command
