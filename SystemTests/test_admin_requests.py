@@ -240,3 +240,12 @@ def test_a_separate_controller_keeps_the_brokers_factor_of_an_internal_topic(sys
     cluster.start(4)
     wait_for("the growth of the other topic", lambda: factors("__transaction_state") == {3})
     assert factors("__consumer_offsets") == {1}
+
+
+def test_kafkas_clients_see_a_throttle_only_while_it_is_set(system, address):
+    key = "leader.replication.throttled.rate"
+    for value in ("1000", None):
+        assert alter(address, BROKER, "1", {key: value}) == ErrorCode.none
+        assert (key in describe(address, BROKER, "1")) == bool(value)
+    assert key in describe(address, BROKER, "1", [key])
+    assert key in system.run(system.dmq, "config", "list", "--broker", 1, "-b", address).output

@@ -96,6 +96,12 @@ enum ConfigurationHandlers {
         if !isAllowed { throw CommandRefusal(code, context.denial(of: operation, on: resource)) }
     }
 
+    /// Kafka lists these only while they are set, and tools conclude from that whether a broker is throttled.
+    private static let throttles = [
+        BrokerSettings.leaderThrottledRate.name, BrokerSettings.followerThrottledRate.name,
+        BrokerSettings.directoryMoveRate.name,
+    ]
+
     private static func listing(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource, _ request: DescribeConfigsRequest,
         _ context: RequestContext
@@ -119,7 +125,15 @@ enum ConfigurationHandlers {
                     "this is broker \(own); ask broker \(name) for its settings, or leave the name empty "
                         + "for those of all brokers")
             }
-            return { reports(settings.reports(), request, version) }
+            // Programs that use dmq's client, commands or REST routes expect every setting. The routes ask for
+            // documentation.
+            let isOwnClient = (context.connection.context as? ConnectionState)?.software?.name == "dmq"
+            let namesKeys = resource.configurationKeys?.isEmpty == false
+            let optional = isOwnClient || namesKeys || request.includeDocumentation ? [] : throttles
+            return {
+                let listed = settings.reports().filter { !$0.isDefault || !optional.contains($0.name) }
+                return reports(listed, request, version)
+            }
         case .clientMetrics where name.isEmpty, .group where name.isEmpty:
             throw CommandRefusal(.invalidRequest, "the resource has no name")
         case .clientMetrics:
