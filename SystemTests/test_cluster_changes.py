@@ -86,13 +86,17 @@ def test_a_standby_controller_sends_kafkas_heartbeats_away(system):
 
 
 def test_the_group_version_is_stored_and_accepted(system):
-    assert "group.version" in Site(system).dmq("cluster features")
+    def levels(site):
+        features = map(json.loads, site.dmq("cluster features --json").splitlines())
+        return [feature["level"] for feature in features if "group.version" in feature.values()]
+
+    assert levels(Site(system)) == [1]
     older = Site(system, {"dmq.new.cluster.features": "kafka-3.9"})
-    assert "group.version" not in older.dmq("cluster features")
+    assert levels(older) == [0]
     older.dmq("cluster features --set group.version=2", 1)
     older.dmq("cluster features --set group.version=1")
     older.dmq("cluster features --set group.version=0", 1)
-    assert "group.version" in older.dmq("cluster features")
+    assert levels(older) == [1]
 
 
 @pytest.mark.seconds(10)

@@ -111,7 +111,7 @@ struct ClusterCommandTests {
             #expect(
                 answer.supportedFeatures.map(\.name) == [
                     "kraft.version", "metadata.version", "transaction.version",
-                    "eligible.leader.replicas.version", "share.version", "streams.version",
+                    "eligible.leader.replicas.version", "share.version", "streams.version", "group.version",
                 ])
             return Dictionary(
                 uniqueKeysWithValues: answer.finalizedFeatures.map { ($0.name, $0.maxVersionLevel) })

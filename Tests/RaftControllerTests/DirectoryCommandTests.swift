@@ -150,7 +150,7 @@ struct DirectoryCommandTests {
         #expect(try update("transaction.version", 0, .safeDowngrade) == nil)
         #expect(image.level(of: .transactionVersion) == 0)
         // The quorum's own.
-        #expect(try update("kraft.version", 1) == .invalidUpdateVersion)
+        #expect(try update("kraft.version", 1, .safeDowngrade) == .invalidUpdateVersion)
         #expect(try update("kraft.version", 1, kraftVersion: 1) == nil)
         #expect(try update("kraft.version", 0, .safeDowngrade, kraftVersion: 1) == .invalidUpdateVersion)
 

@@ -90,6 +90,30 @@ struct ReturnToKafkaTests {
         #expect(try !fixture.restart().controller.maintain())
     }
 
+    @Test("a directory formatted for Kafka 3.8 gets kraft.version 1 only with the metadata version of 3.9")
+    func olderFormat() throws {
+        let fixture = ControllerFixture()
+        fixture.configuration.directoryID = Self.directory
+        let fileSystem = fixture.disk.mount()
+        try LogStore(
+            LogStoreConfiguration(directoryPaths: ["/data"]), fileSystem: fileSystem,
+            timeSource: fixture.clock, logger: .silent, newID: { UniqueID(high: 1, low: 1) }
+        ).markCleanShutdown()
+        try SnapshotFiles.fill(
+            fileSystem.open("/data/bootstrap.checkpoint", .createOrOpen),
+            MetadataImage().applying(BootstrapCheckpoint.records(["metadata.version": 20])), voters: nil,
+            MetadataSnapshotID(endOffset: .zero, epoch: LeaderEpoch(0)), lastTimestamp: Timestamp(1),
+            now: Timestamp(1))
+        try fileSystem.syncDirectory("/data")
+        let process = try fixture.start()
+        process.controller.tick()
+        #expect(process.controller.kraftVersion == 0)
+        let raise = UpdateFeatures.Change("kraft.version", level: 1)
+        #expect(throws: CommandRefusal.self) { try process.run(UpdateFeatures([raise])) }
+        _ = try process.run(UpdateFeatures([raise, .init("metadata.version", level: 21)]))
+        #expect(process.controller.kraftVersion == 1)
+    }
+
     @Test("a cluster of Kafka's keeps kraft.version 0 until an operator raises it")
     func kraftVersion() throws {
         let fixture = fixture()

@@ -191,10 +191,10 @@ public final class Controller {
         pendingImage = image
         state = .active
         hasBeenActive = true
-        quorum.namesDisksByItself = !image.isAdoptedFromKafka
-        var own: [[MetadataRecord]] = []
-        if committed.transaction.isOpen { own.append([.abortTransaction(AbortTransactionRecord())]) }
-        if image.isEmpty { own.append(bootstrapRecords) }
+        let first = image.isEmpty ? bootstrapRecords : []
+        quorum.namesDisksByItself = !image.applying(first).isAdoptedFromKafka
+        var own = [first]
+        if committed.transaction.isOpen { own.insert([.abortTransaction(AbortTransactionRecord())], at: 0) }
         own.append(newDisks.endsOfFilledVacancies)
         // Add the cluster-wide min.insync.replicas if it is missing. Eligible leader replicas need it, but
         // earlier dmq releases enabled them without setting it.

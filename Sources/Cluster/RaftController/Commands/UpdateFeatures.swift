@@ -103,9 +103,14 @@ public struct UpdateFeatures: ControllerCommand {
         guard levels.contains(change.level) else {
             throw refusal("this release has the levels \(levels.lowerBound) to \(levels.upperBound)")
         }
-        if feature == .kraftVersion { return try checkKRaftVersion(change.level, image, context) }
-        let current = image.level(of: feature)
+        let current = feature == .kraftVersion ? context.kraftVersion : image.level(of: feature)
         if change.level == current { return false }
+        if feature == .kraftVersion {
+            if change.level < current { throw refusal("it is at \(current) and cannot go back") }
+            try checkDirection(from: current)
+            if version >= .standard { return true }
+            throw refusal("it needs metadata.version \(MetadataVersion.standard) or later; raise that too")
+        }
         if let required = feature.requiredMetadataVersion(for: change.level), version < required {
             throw refusal("it needs metadata.version \(required) or later, which is \(version)")
         }
@@ -125,27 +130,5 @@ public struct UpdateFeatures: ControllerCommand {
                 "it is at \(current), and records have fields by now that \(change.level) lacks")
         }
         return true
-    }
-
-    /// Validates a request to change kraft.version, and returns whether the level must be raised. Only a
-    /// cluster that was taken over from Apache Kafka can raise it by request. Other clusters raise it
-    /// automatically.
-    private func checkKRaftVersion(
-        _ level: Int16, _ image: MetadataImage, _ context: DecisionContext
-    ) throws(CommandRefusal) -> Bool {
-        if level == context.kraftVersion { return false }
-        let reason: String
-        if level < context.kraftVersion {
-            reason = "is \(context.kraftVersion) and cannot go back"
-        } else if image.metadataVersion < .standard {
-            reason = "\(level) needs metadata.version \(MetadataVersion.standard) or later; raise that first"
-        } else if image.isAdoptedFromKafka {
-            return true
-        } else {
-            reason =
-                "becomes \(level) by itself as soon as each voter of controller.quorum.voters has been "
-                + "heard of; start those that are missing"
-        }
-        throw CommandRefusal(.invalidUpdateVersion, "kraft.version \(reason)")
     }
 }

@@ -41,12 +41,14 @@ enum APIVersionsHandler {
             },
             finalizedFeaturesEpoch: isKnown ? context.core.metadataOffset.rawValue : -1,
             finalizedFeatures: isKnown ? finalized(context.core) : [])
-        for (name, levels) in ClusterFeature.tolerated.sorted(by: { $0.key < $1.key }) where isKnown {
-            guard let level = context.core.metadata.features[name], level > 0 else { continue }
+        for (name, levels) in ClusterFeature.tolerated.sorted(by: { $0.key < $1.key }) {
+            if context.version >= 4 {
+                response.supportedFeatures.append(
+                    .init(name: name, minVersion: 0, maxVersion: levels.upperBound))
+            }
+            guard isKnown, let level = context.core.metadata.features[name], level > 0 else { continue }
             response.finalizedFeatures.append(
                 .init(name: name, maxVersionLevel: level, minVersionLevel: level))
-            if context.version < 4 { continue }
-            response.supportedFeatures.append(.init(name: name, minVersion: 0, maxVersion: levels.upperBound))
         }
         response.unknownTaggedFields = NodeIdentity.answer(
             to: request, nodeID: context.core.nodeID, clusterID: context.core.clusterID)
