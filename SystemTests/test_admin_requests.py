@@ -249,3 +249,13 @@ def test_kafkas_clients_see_a_throttle_only_while_it_is_set(system, address):
         assert (key in describe(address, BROKER, "1")) == bool(value)
     assert key in describe(address, BROKER, "1", [key])
     assert key in system.run(system.dmq, "config", "list", "--broker", 1, "-b", address).output
+
+
+def test_version_0_of_metadata_omits_offline_replicas(system):
+    cluster = with_separate_controller(system, {}, {"default.replication.factor": 2})
+    address = cluster.addresses[2]
+    partitions(address, "events")
+    cluster.stop(3)
+    wait_for("the fence", lambda: partitions(address, "events")[0].offline_replicas)
+    partition = ask(address, "metadata", 0, topics=[{"name": "events"}]).topics[0].partitions[0]
+    assert (partition.error_code, partition.replica_nodes) == (ErrorCode.replica_not_available, (2,))

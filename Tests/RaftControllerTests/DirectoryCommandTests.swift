@@ -53,6 +53,8 @@ struct DirectoryCommandTests {
         #expect(image.brokers[1]?.directories == [directory(2)])
         #expect(image.topics["a"]?.partitions.map(\.leader) == [2, 1])
         #expect(image.topics["a"]?.partitions.map(\.inSyncReplicas) == [[2], [1, 2]])
+        let offline = image.topics["a"]?.partitions.map { image.offlineReplicas(of: $0) }
+        #expect(offline == [[1], []])
         // The failure is already known, and the replica does not come back to lead.
         #expect(try !image.run(heartbeat).isFenced)
         #expect(

@@ -8,6 +8,14 @@ extension MetadataImage {
         guard let broker = brokers[brokerID], broker.isActive else { return false }
         return broker.hasDirectory(of: partition)
     }
+
+    /// The replicas whose brokers are fenced or unknown, or whose log directories have failed (KIP-112).
+    public func offlineReplicas(of partition: PartitionImage) -> [Int32] {
+        partition.replicas.filter { id in
+            guard let broker = brokers[id] else { return true }
+            return broker.isFenced || !broker.hasDirectory(of: partition)
+        }
+    }
 }
 
 extension BrokerImage {

@@ -2,6 +2,7 @@ internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import LogStorage
+internal import RaftController
 internal import RecordFormat
 internal import Replication
 internal import Security
@@ -85,7 +86,7 @@ enum DescriptionHandlers {
     private static func describe(
         _ topic: TopicImage, _ numbers: Range<Int>, _ context: RequestContext
     ) -> DescribedTopic {
-        let brokers = context.core.metadata.brokers
+        let metadata = context.core.metadata
         return DescribedTopic(
             name: topic.name, topicID: topic.id, isInternal: InternalTopics.contains(topic.name),
             partitions: numbers.map { number in
@@ -97,7 +98,7 @@ enum DescriptionHandlers {
                     inSyncReplicasNodes: partition.inSyncReplicas,
                     eligibleLeaderReplicas: partition.eligibleLeaders,
                     lastKnownEligibleLeaderReplicas: partition.lastKnownLeaders,
-                    offlineReplicas: partition.replicas.filter { brokers[$0]?.isFenced ?? true })
+                    offlineReplicas: metadata.offlineReplicas(of: partition))
             },
             topicAuthorizedOperations: context.authorizedOperations(on: .topic, topic.name))
     }

@@ -1,6 +1,7 @@
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import LogStorage
+internal import RaftController
 internal import RecordFormat
 internal import Security
 
@@ -49,7 +50,6 @@ struct TopicDescriber: Sendable {
     }
 
     func describe(_ topic: TopicImage) -> Topic {
-        let brokers = metadata.brokers
         let partitions = topic.partitions.enumerated().map { number, partition in
             let leader = peerView.advertisedLeader(of: partition, by: nodeID)
             var described = MetadataResponse.MetadataResponsePartition(
@@ -57,7 +57,8 @@ struct TopicDescriber: Sendable {
                 partitionIndex: Int32(number), leaderID: leader,
                 leaderEpoch: partition.leaderEpoch, replicaNodes: partition.replicas,
                 inSyncReplicasNodes: partition.inSyncReplicas,
-                offlineReplicas: partition.replicas.filter { brokers[$0]?.isFenced ?? true })
+                offlineReplicas: metadata.offlineReplicas(of: partition))
+            if version == 0 { omitOfflineReplicas(&described) }
             if namesIncomplete, !partition.reports.isEmpty {
                 let incomplete = metadata.completeness(of: partition).incompleteReplicas
                 described.unknownTaggedFields = [
@@ -70,5 +71,14 @@ struct TopicDescriber: Sendable {
             name: topic.name, topicID: topic.id, isInternal: InternalTopics.contains(topic.name),
             partitions: partitions,
             topicAuthorizedOperations: operations?(topic.name) ?? MetadataHandler.operationsNotAsked)
+    }
+
+    /// Clients of version 0 expect to find each replica among the brokers of the response.
+    private func omitOfflineReplicas(_ partition: inout MetadataResponse.MetadataResponsePartition) {
+        let offline = partition.offlineReplicas
+        if offline.isEmpty { return }
+        partition.replicaNodes.removeAll(where: offline.contains)
+        partition.inSyncReplicasNodes.removeAll(where: offline.contains)
+        if partition.errorCode == .none { partition.errorCode = .replicaNotAvailable }
     }
 }
