@@ -259,3 +259,20 @@ def test_version_0_of_metadata_omits_offline_replicas(system):
     wait_for("the fence", lambda: partitions(address, "events")[0].offline_replicas)
     partition = ask(address, "metadata", 0, topics=[{"name": "events"}]).topics[0].partitions[0]
     assert (partition.error_code, partition.replica_nodes) == (ErrorCode.replica_not_available, (2,))
+
+
+def test_a_cordon_does_not_wait_for_the_next_heartbeat(system):
+    rare = {"broker.heartbeat.interval.ms": 900_000, "broker.session.timeout.ms": 3_600_000}
+    cluster = with_separate_controller(system, rare, rare)
+    address = cluster.addresses[2]
+    system.run(system.dmq, "cluster", "features", "--set", "metadata.version=30", "-b", address)
+    topic = {"name": "events", "num_partitions": 1, "replication_factor": 2, "assignments": [], "configs": []}
+
+    def refuses():
+        response = ask(address, "create_topics", 5, topics=[topic], validate_only=True)
+        return response.topics[0].error_code == ErrorCode.invalid_replication_factor
+
+    assert alter(address, BROKER, "2", {"cordoned.log.dirs": str(cluster.data(2))}) == ErrorCode.none
+    wait_for("the cordon", refuses)
+    assert alter(address, BROKER, "2", {"cordoned.log.dirs": None}) == ErrorCode.none
+    wait_for("its end", lambda: not refuses())

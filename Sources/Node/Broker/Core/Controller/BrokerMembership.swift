@@ -35,6 +35,8 @@ final class BrokerMembership {
     private var isFenced = true
     /// The failed log directories that the controller knows of.
     private var reportedFailures: Set<DirectoryID> = []
+    /// The cordoned log directories in the last heartbeat.
+    private var sentCordons: Set<String> = []
     private var faults = FaultReport()
     /// The faults that the active controller knows of.
     private var reportedFaults = FaultReport()
@@ -138,6 +140,7 @@ final class BrokerMembership {
         if let timer { core.lane.cancel(timer) }
         var interval = Int64(core.settings[BrokerSettings.heartbeatMilliseconds])
         if faults != reportedFaults { interval = min(interval, Self.reportPause) }
+        if sentCordons != core.logs.cordonedPaths { interval = 0 }
         timer = core.lane.schedule(afterMilliseconds: interval) { [weak self] in
             self?.timer = nil
             self?.sendHeartbeat()
@@ -152,6 +155,11 @@ final class BrokerMembership {
 
     /// Sends a heartbeat out of turn, unless one is on its way.
     func checkContact() { if state == .serving || state == .leaving { sendHeartbeat() } }
+
+    /// The controller learns of changed cordons at once, because it places new replicas.
+    func settingsChanged() {
+        if state == .serving, sentCordons != core.logs.cordonedPaths { scheduleHeartbeat() }
+    }
 
     /// Replaces the log directories that are in trouble. The controller learns of a change at once.
     func report(diskTroubles: [DirectoryID: DiskTrouble]) {
@@ -184,6 +192,7 @@ final class BrokerMembership {
         let failures = core.directoryIDs { $0.failure != nil }
         heartbeat.offlineDirectories = failures
         heartbeat.cordonedDirectories = core.directoryIDs { core.logs.cordonedPaths.contains($0.path) }
+        sentCordons = core.logs.cordonedPaths
         let sentFaults = faults
         heartbeat.faults = sentFaults
         unansweredSince = unansweredSince ?? core.lane.now

@@ -275,6 +275,7 @@ final class BrokerLane: @unchecked Sendable {
             updateSettings()
             for service in services { service.settingsChanged() }
             roles.settingsChanged()
+            if index == 0 { controller.host?.membership.settingsChanged() }
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }
