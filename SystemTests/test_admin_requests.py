@@ -1,6 +1,7 @@
 """Error codes and fields of responses on which Kafka's clients and tools rely."""
 
 from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 from kafka.record.memory_records import MemoryRecordsBuilder
@@ -276,3 +277,17 @@ def test_a_cordon_does_not_wait_for_the_next_heartbeat(system):
     wait_for("the cordon", refuses)
     assert alter(address, BROKER, "2", {"cordoned.log.dirs": None}) == ErrorCode.none
     wait_for("its end", lambda: not refuses())
+
+
+def test_disabled_deletion_is_reported_for_unknown_topics_too(system):
+    address = system.broker({"delete.topic.enable": "false"}).address
+    response = ask(address, "delete_topics", 5, topic_names=["absent"], timeout=TIMEOUT)
+    assert response.responses[0].error_code == ErrorCode.topic_deletion_disabled
+
+
+def test_a_broker_that_uses_zookeeper_cannot_register(address):
+    cluster = ask(address, "metadata", 7, topics=[]).cluster_id
+    broker = {"broker_id": 9, "incarnation_id": uuid4(), "listeners": [], "features": [], "rack": None}
+    broker |= {"cluster_id": cluster, "is_migrating_zk_broker": True}
+    response = ask(address, "broker_registration", 1, **broker)
+    assert response.error_code == ErrorCode.broker_id_not_registered

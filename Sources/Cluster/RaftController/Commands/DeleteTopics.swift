@@ -48,11 +48,11 @@ public struct DeleteTopics: MutatingCommand {
         var allowance = allowance
         for reference in topics {
             do throws(CommandRefusal) {
-                let topic = try find(reference, image)
                 guard context.policy.allowsDeletion else {
                     throw CommandRefusal(
                         .topicDeletionDisabled, "topics may not be deleted: delete.topic.enable is false")
                 }
+                let topic = try find(reference, image)
                 if topic.name == SchemaTopic.name, image.ownsSchemaTopic, !image.mirrors.isReadOnly(topic.id)
                 {
                     throw CommandRefusal(

@@ -37,6 +37,12 @@ enum MembershipHandlers {
             }
             return context.respond(BrokerRegistrationResponse(errorCode: .inconsistentClusterID))
         }
+        if request.isMigratingZkBroker {
+            let refusal = CommandRefusal(
+                .brokerIDNotRegistered, "the broker uses ZooKeeper; finish its migration to KRaft with Kafka")
+            note(refusal, context)
+            return context.respond(BrokerRegistrationResponse(errorCode: refusal.code))
+        }
         var command = RegisterBroker(
             brokerID: request.brokerID, incarnationID: request.incarnationID,
             endpoints: request.listeners.map {
