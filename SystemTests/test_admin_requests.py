@@ -291,3 +291,11 @@ def test_a_broker_that_uses_zookeeper_cannot_register(address):
     broker |= {"cluster_id": cluster, "is_migrating_zk_broker": True}
     response = ask(address, "broker_registration", 1, **broker)
     assert response.error_code == ErrorCode.broker_id_not_registered
+
+
+def test_a_map_may_end_with_a_comma(system):
+    protocols, limits = "listener.security.protocol.map", "max.connections.per.ip.overrides"
+    address = system.broker({protocols: "PLAINTEXT:PLAINTEXT,"}).address
+    assert alter(address, BROKER, "1", {limits: "127.0.0.2:5,"}) == ErrorCode.none
+    settings = describe(address, BROKER, "1")
+    assert (settings[protocols].value, settings[limits].value) == ("PLAINTEXT:PLAINTEXT", "127.0.0.2:5")

@@ -55,6 +55,12 @@ enum SubstituteValues {
         "cleanup.policy", "log.cleanup.policy", "process.roles", "log.dir", "log.dirs",
     ]
 
+    /// Lists that may end with a comma: the maps in every release of Kafka, and the others in Kafka 3.
+    static let listsWithSpareCommas = [
+        "listener.security.protocol.map", "max.connections.per.ip.overrides", "listeners",
+        "advertised.listeners", "controller.listener.names",
+    ]
+
     /// Fractions for which any positive value works in Kafka.
     private static let fractions = [
         "log.cleaner.io.buffer.load.factor", "log.cleaner.io.max.bytes.per.second",
@@ -70,6 +76,9 @@ enum SubstituteValues {
 
     /// The value that applies in place of `given`; nil if that is valid, or is to be refused.
     static func text(for given: String, of setting: SettingDescriptor) -> String? {
+        if listsWithSpareCommas.contains(setting.name), trimmed(given).hasSuffix(",") {
+            return setting.text(fromStored: given)
+        }
         if setting.bounds.contains(given) { return nil }
         if sets.contains(setting.name) { return setting.text(fromStored: given) }
         if fractions.contains(setting.name), case .numbers(let range) = setting.bounds,

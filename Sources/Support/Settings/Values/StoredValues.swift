@@ -33,8 +33,11 @@ extension SettingDescriptor {
         switch type {
         case .list:
             var seen: Set<String> = []
-            text = listParts(text).map(Self.trimmedAsInJava).filter { seen.insert($0).inserted }
-                .joined(separator: ",")
+            var parts = listParts(text).map(Self.trimmedAsInJava).filter { seen.insert($0).inserted }
+            if parts.count > 1, parts.last == "", SubstituteValues.listsWithSpareCommas.contains(name) {
+                parts.removeLast()
+            }
+            text = parts.joined(separator: ",")
         case .int, .long, .short:
             text = SubstituteValues.text(for: text, of: self) ?? text
             // For Kafka every negative retention means "no limit".
