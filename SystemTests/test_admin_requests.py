@@ -7,8 +7,9 @@ import pytest
 from kafka.record.memory_records import MemoryRecordsBuilder
 from kio.schema.errors import ErrorCode
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import WITHOUT_BALANCER, Cluster, http
 from harness import AUTHORIZER, Broker
+from scripts.ports import free_port
 from scripts.waiting import wait_for
 from single_requests import ask
 
@@ -299,3 +300,9 @@ def test_a_map_may_end_with_a_comma(system):
     assert alter(address, BROKER, "1", {limits: "127.0.0.2:5,"}) == ErrorCode.none
     settings = describe(address, BROKER, "1")
     assert (settings[protocols].value, settings[limits].value) == ("PLAINTEXT:PLAINTEXT", "127.0.0.2:5")
+
+
+def test_rest_registers_a_broker_in_a_cluster_with_eligible_leaders(address):
+    broker = {"brokerId": 9, "host": "127.0.0.1", "port": free_port()}
+    status, answer = http(address, "/api/v1/metadata/brokers", broker)
+    assert status == 201, answer

@@ -119,12 +119,15 @@ enum ClusterEndpoints {
         let (host, port) = (try body.text("host"), try body.integer("port", 1...65_535))
         let node = try call.node()
         let (high, low) = SystemRandom.identifier()
+        // A cluster that has this feature refuses brokers that do not name it.
+        let feature = BrokerRegistrationRequest.Feature(
+            name: "eligible.leader.replicas.version", minSupportedVersion: 0, maxSupportedVersion: 1)
         let response = try call.ask(
             BrokerRegistrationRequest(
                 brokerID: Int32(id), clusterID: node.clusterID, incarnationID: UniqueID(high: high, low: low),
                 listeners: node.listeners.map {
                     .init(name: $0.name, host: host, port: UInt16(port), securityProtocol: 0)
-                }, rack: try body.textIfGiven("rack")),
+                }, features: [feature], rack: try body.textIfGiven("rack")),
             version: BrokerRegistrationRequest.versions.upperBound)
         try RequestRefusal.check(response.errorCode, subject: "broker \(id)")
         return HTTPAnswer.json(201) { json in
