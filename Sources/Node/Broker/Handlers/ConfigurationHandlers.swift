@@ -125,8 +125,8 @@ enum ConfigurationHandlers {
                     "this is broker \(own); ask broker \(name) for its settings, or leave the name empty "
                         + "for those of all brokers")
             }
-            // Programs that use dmq's client, commands or REST routes expect every setting. The routes ask for
-            // documentation.
+            // Programs that use dmq's client, commands or REST routes expect every setting. The routes ask
+            // for documentation.
             let isOwnClient = (context.connection.context as? ConnectionState)?.software?.name == "dmq"
             let namesKeys = resource.configurationKeys?.isEmpty == false
             let optional = isOwnClient || namesKeys || request.includeDocumentation ? [] : throttles
