@@ -1,13 +1,15 @@
 """Error codes and fields of responses on which Kafka's clients and tools rely."""
 
 from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 from kafka.record.memory_records import MemoryRecordsBuilder
 from kio.schema.errors import ErrorCode
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import WITHOUT_BALANCER, Cluster, http
 from harness import AUTHORIZER, Broker
+from scripts.ports import free_port
 from scripts.waiting import wait_for
 from single_requests import ask
 
@@ -227,3 +229,80 @@ def test_only_log_directories_can_be_cordoned(two_disks):
     for value in (str(path), "*", None):
         assert alter(address, BROKER, "1", {"cordoned.log.dirs": value}) == ErrorCode.none
     assert alter(address, BROKER, "1", {"cordoned.log.dirs": f"{path},{path}x"}) == ErrorCode.invalid_request
+
+
+def test_a_separate_controller_keeps_the_brokers_factor_of_an_internal_topic(system):
+    cluster = with_separate_controller(system, {}, {"offsets.topic.replication.factor": 1})
+
+    def factors(topic):
+        return {len(partition.replica_nodes) for partition in partitions(cluster.addresses[2], topic)}
+
+    for topic in ("__consumer_offsets", "__transaction_state"):
+        factors(topic)
+    cluster.start(4)
+    wait_for("the growth of the other topic", lambda: factors("__transaction_state") == {3})
+    assert factors("__consumer_offsets") == {1}
+
+
+def test_kafkas_clients_see_a_throttle_only_while_it_is_set(system, address):
+    key = "leader.replication.throttled.rate"
+    for value in ("1000", None):
+        assert alter(address, BROKER, "1", {key: value}) == ErrorCode.none
+        assert (key in describe(address, BROKER, "1")) == bool(value)
+    assert key in describe(address, BROKER, "1", [key])
+    assert key in system.run(system.dmq, "config", "list", "--broker", 1, "-b", address).output
+
+
+def test_version_0_of_metadata_omits_offline_replicas(system):
+    cluster = with_separate_controller(system, {}, {"default.replication.factor": 2})
+    address = cluster.addresses[2]
+    partitions(address, "events")
+    cluster.stop(3)
+    wait_for("the fence", lambda: partitions(address, "events")[0].offline_replicas)
+    partition = ask(address, "metadata", 0, topics=[{"name": "events"}]).topics[0].partitions[0]
+    assert (partition.error_code, partition.replica_nodes) == (ErrorCode.replica_not_available, (2,))
+
+
+def test_a_cordon_does_not_wait_for_the_next_heartbeat(system):
+    rare = {"broker.heartbeat.interval.ms": 900_000, "broker.session.timeout.ms": 3_600_000}
+    cluster = with_separate_controller(system, rare, rare)
+    address = cluster.addresses[2]
+    system.run(system.dmq, "cluster", "features", "--set", "metadata.version=30", "-b", address)
+    topic = {"name": "events", "num_partitions": 1, "replication_factor": 2, "assignments": [], "configs": []}
+
+    def refuses():
+        response = ask(address, "create_topics", 5, topics=[topic], validate_only=True)
+        return response.topics[0].error_code == ErrorCode.invalid_replication_factor
+
+    assert alter(address, BROKER, "2", {"cordoned.log.dirs": str(cluster.data(2))}) == ErrorCode.none
+    wait_for("the cordon", refuses)
+    assert alter(address, BROKER, "2", {"cordoned.log.dirs": None}) == ErrorCode.none
+    wait_for("its end", lambda: not refuses())
+
+
+def test_disabled_deletion_is_reported_for_unknown_topics_too(system):
+    address = system.broker({"delete.topic.enable": "false"}).address
+    response = ask(address, "delete_topics", 5, topic_names=["absent"], timeout=TIMEOUT)
+    assert response.responses[0].error_code == ErrorCode.topic_deletion_disabled
+
+
+def test_a_broker_that_uses_zookeeper_cannot_register(address):
+    cluster = ask(address, "metadata", 7, topics=[]).cluster_id
+    broker = {"broker_id": 9, "incarnation_id": uuid4(), "listeners": [], "features": [], "rack": None}
+    broker |= {"cluster_id": cluster, "is_migrating_zk_broker": True}
+    response = ask(address, "broker_registration", 1, **broker)
+    assert response.error_code == ErrorCode.broker_id_not_registered
+
+
+def test_a_map_may_end_with_a_comma(system):
+    protocols, limits = "listener.security.protocol.map", "max.connections.per.ip.overrides"
+    address = system.broker({protocols: "PLAINTEXT:PLAINTEXT,"}).address
+    assert alter(address, BROKER, "1", {limits: "127.0.0.2:5,"}) == ErrorCode.none
+    settings = describe(address, BROKER, "1")
+    assert (settings[protocols].value, settings[limits].value) == ("PLAINTEXT:PLAINTEXT", "127.0.0.2:5")
+
+
+def test_rest_registers_a_broker_in_a_cluster_with_eligible_leaders(address):
+    broker = {"brokerId": 9, "host": "127.0.0.1", "port": free_port()}
+    status, answer = http(address, "/api/v1/metadata/brokers", broker)
+    assert status == 201, answer

@@ -53,6 +53,8 @@ struct DirectoryCommandTests {
         #expect(image.brokers[1]?.directories == [directory(2)])
         #expect(image.topics["a"]?.partitions.map(\.leader) == [2, 1])
         #expect(image.topics["a"]?.partitions.map(\.inSyncReplicas) == [[2], [1, 2]])
+        let offline = image.topics["a"]?.partitions.map { image.offlineReplicas(of: $0) }
+        #expect(offline == [[1], []])
         // The failure is already known, and the replica does not come back to lead.
         #expect(try !image.run(heartbeat).isFenced)
         #expect(
@@ -150,7 +152,7 @@ struct DirectoryCommandTests {
         #expect(try update("transaction.version", 0, .safeDowngrade) == nil)
         #expect(image.level(of: .transactionVersion) == 0)
         // The quorum's own.
-        #expect(try update("kraft.version", 1) == .invalidUpdateVersion)
+        #expect(try update("kraft.version", 1, .safeDowngrade) == .invalidUpdateVersion)
         #expect(try update("kraft.version", 1, kraftVersion: 1) == nil)
         #expect(try update("kraft.version", 0, .safeDowngrade, kraftVersion: 1) == .invalidUpdateVersion)
 
