@@ -67,6 +67,14 @@ def test_only_released_records_return_on_a_node_without_settings(system, new_que
     expect_nothing_ready(queue, member)
 
 
+@pytest.mark.parametrize("batch_size", [1, 64])
+def test_a_delivery_that_keeps_failing_is_halved_whatever_the_batches_are(new_queue, batch_size):
+    queue = new_queue()
+    queue.send(["flaky"] * 64, queue.producer({"batch.num.messages": batch_size}))
+    member = queue.member({"max.poll.records": 16})
+    assert [len(member.work(1, {"flaky": RELEASE})) for _ in range(5)] == [16, 16, 16, 8, 1]
+
+
 def test_a_held_record_does_not_stop_the_others_and_returns_when_its_member_leaves(new_queue):
     queue = new_queue({"share.partition.max.record.locks": 100})
     queue.send(["slow"])

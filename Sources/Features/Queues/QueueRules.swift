@@ -21,13 +21,14 @@ public struct QueueRules: Equatable, Sendable {
         return pause.addingSaturated(Int64.random(in: 0...pause / 5, using: &random))
     }
 
-    /// How many of a batch's records are delivered together after so many failures; nil for no limit.
+    /// After so many failed deliveries, records come in portions.
+    var suspectDeliveryCount: Int16 { max(2, (deliveryLimit + 1) / 2) }
+
+    /// How many of the records that have failed together share their next delivery.
     /// As in Kafka, ever smaller portions keep a record that crashes its consumer from taking others with it.
-    func portion(of recordCount: Int, deliveryCount: Int16) -> Int? {
-        let threshold = max(2, (deliveryLimit + 1) / 2)
-        if deliveryCount < threshold { return nil }
+    func portion(of recordCount: Int, deliveryCount: Int16) -> Int {
         if deliveryCount >= deliveryLimit - 1 { return 1 }
-        return max(1, recordCount >> Int(deliveryCount - threshold + 1))
+        return max(1, recordCount >> Int(deliveryCount - suspectDeliveryCount + 1))
     }
 }
 

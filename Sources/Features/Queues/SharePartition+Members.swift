@@ -9,6 +9,8 @@ public struct Delivery: Sendable {
     public internal(set) var room: Int
     /// With their delivery counts, which include this delivery.
     public internal(set) var records = RunMap<Int16>()
+    /// If it is a portion of records that keep failing: how often each has been delivered before.
+    var suspectDeliveryCount: Int16?
 }
 
 /// Deliveries to members, and their acknowledgements.
@@ -36,19 +38,20 @@ extension SharePartition {
     public func acquire(_ batch: Range<Int64>, for delivery: inout Delivery, grant: (Int) -> Int) -> Bool {
         var offered = ready.runs(in: batch, limit: delivery.room)
         guard let first = offered.first else { return false }
-        var isLast = false
-        let batchCount = batch.clamped(to: 0..<nextOffset).count
-        if let portion = rules.portion(of: batchCount, deliveryCount: first.value) {
-            delivery.room = delivery.records.isEmpty ? min(delivery.room, portion, first.offsets.count) : 0
-        } else if let suspect = offered.firstIndex(where: {
-            rules.portion(of: 1, deliveryCount: $0.value) != nil
-        }) {
-            offered.removeSubrange(suspect...)
-            isLast = true
+        if delivery.records.isEmpty && first.value >= rules.suspectDeliveryCount {
+            // A new leader does not know which records have failed together, and takes their batch.
+            let size = suspects.prefix(of: first.offsets).value ?? batch.clamped(to: 0..<nextOffset).count
+            delivery.room = min(delivery.room, rules.portion(of: size, deliveryCount: first.value))
+            delivery.suspectDeliveryCount = first.value
         }
+        let portionCount = delivery.suspectDeliveryCount
+        let misfit = offered.firstIndex { run in
+            portionCount == nil ? run.value >= rules.suspectDeliveryCount : run.value != portionCount
+        }
+        if let misfit { offered.removeSubrange(misfit...) }
         let offeredCount = min(delivery.room, offered.reduce(0) { $0 + $1.offsets.count })
         let granted = offeredCount > 0 ? grant(offeredCount) : 0
-        delivery.room = isLast || granted < offeredCount ? 0 : delivery.room - granted
+        delivery.room = misfit != nil || granted < offeredCount ? 0 : delivery.room - granted
         var left = granted
         for run in offered where left > 0 {
             let (offsets, count) = (run.offsets.prefix(left), run.value.addingSaturated(1))
@@ -66,6 +69,9 @@ extension SharePartition {
     public func confirm(_ delivery: Delivery, _ now: QueueMoment) -> Bool {
         let runs = lockedRuns(of: delivery)
         for run in runs { locks.setDeadline(of: run, to: now.monotonic.addingSaturated(rules.lockDuration)) }
+        for run in runs where run.value.deliveryCount == rules.suspectDeliveryCount {
+            suspects.set(run.offsets, to: delivery.records.offsetCount)
+        }
         return !runs.isEmpty
     }
 

@@ -54,6 +54,8 @@ public final class SharePartition {
     /// With the number of deliveries so far.
     var ready = RunMap<Int16>()
     var locks = RecordLocks()
+    /// Records that come in portions from now on, with the size of their last unlimited delivery.
+    var suspects = RunMap<Int>()
     private(set) var archiving = RunMap<Failure>()
 
     /// What earlier leaders have stored about unread records: those that need no delivery, and failed ones.
@@ -97,7 +99,9 @@ public final class SharePartition {
     /// The entries that grow as the log is read ahead of deliveries. The caller limits them.
     public var postponedCount: Int { delayed.runCount + keys.blockedCount + ready.runCount }
     /// About the memory that those entries take, and the part of it that order per key takes.
-    public var postponedByteCount: Int { 32 * (delayed.runCount + ready.runCount) + keys.byteCount }
+    public var postponedByteCount: Int {
+        32 * (delayed.runCount + ready.runCount + suspects.runCount) + keys.byteCount
+    }
     public var keyByteCount: Int { keys.byteCount }
     /// When the last delayed record is due, on the wall clock.
     public var latestDeliveryTime: Int64 { delayed.latestTime }
@@ -251,6 +255,7 @@ public final class SharePartition {
 
     func finish(_ offsets: Range<Int64>, as state: DeliveryState, deliveryCount: Int16) {
         unfinished.remove(offsets)
+        suspects.remove(offsets)
         unstored.state.note(offsets, StoredRecord(deliveryCount: deliveryCount, state: state))
         unstored.finishedKeys += keys.endTurns(of: offsets)
     }

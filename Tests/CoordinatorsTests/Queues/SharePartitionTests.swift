@@ -127,6 +127,8 @@ private final class Queue {
         #expect(queue.state.startOffset == 1 && queue.state.figures(endOffset: 16).dead == 1)
         for offset in 1..<8 as Range<Int64> { #expect(queue.take() == [offset..<offset + 1]) }
         #expect(queue.take() == [8..<16])
+        try queue.say(.accept, 1..<16)
+        #expect(queue.state.suspects.isEmpty)
     }
 
     @Test("a back-off grows to its maximum, holds no lock, and outlasts the leader")
