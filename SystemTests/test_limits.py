@@ -13,6 +13,7 @@ from queue_jobs import Jobs
 from rest_client import Rest
 from scripts.frames import request, text_field
 from scripts.waiting import PATIENCE_SECONDS, eventually
+from single_requests import ask
 
 OFFSET_COMMIT, CREATE_ACLS = 8, 30
 GUARDED = {**AUTHORIZER, "super.users": "User:ANONYMOUS"}
@@ -112,6 +113,20 @@ def test_a_partition_with_too_many_producers_takes_their_records_and_names_the_s
     site = quiet_site(system, {"dmq.partition.producers.max": 2})
     assert [site.write(value) for value in "abc"] == [[0], [1], [2]]
     eventually(lambda: "setting=dmq.partition.producers.max" in "".join(system.logs().values()))
+
+
+def test_an_idle_producer_expires_before_the_next_retention_check(system):
+    site = Site(system)
+    site.dmq("topic create t")
+    site.write("a")
+
+    def producers():
+        answer = ask(site.address, "describe_producers", 0, topics=[{"name": "t", "partition_indexes": [0]}])
+        return answer.topics[0].partitions[0].active_producers
+
+    assert len(producers()) == 1
+    site.dmq("config set --broker all producer.id.expiration.ms=100")
+    eventually(lambda: not producers())
 
 
 def test_rest_finds_groups_beyond_the_first_thousand(system):

@@ -139,7 +139,7 @@ public struct UnservedKey: Sendable {
         UnservedKey(
             "share.fetch.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
         UnservedKey(
-            "producer.id.expiration.check.interval.ms", .ignored, "log.retention.check.interval.ms applies"),
+            "producer.id.expiration.check.interval.ms", .ignored, "it follows producer.id.expiration.ms"),
         UnservedKey("unclean.leader.election.interval.ms", .ignored, "elections need no such tuning"),
         UnservedKey("controller.quorum.fetch.max.bytes", .ignored, "the quorum sizes its fetches itself"),
         UnservedKey(

@@ -21,6 +21,8 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     private var checkpointing: Set<String> = []
     /// The duties whose retention checks are under way.
     private var retaining: Set<Duty> = []
+    /// When the last walk for idle producers ended; nil during one.
+    private var producerCheckTime: UInt64?
     private let slicer: Slicer
     private lazy var strays = core.logs.store.directories.map { StrayWatch($0.directory, broker) }
 
@@ -41,6 +43,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
 
     func start() {
         broker.maintenance = self
+        producerCheckTime = core.lane.now
         for opened in core.logs.store.directories {
             opened.directory.onShortage { [weak self] in
                 // In a later turn, because an append may have found the shortage.
@@ -81,7 +84,9 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         guard let duty = Duty(rawValue: tag) else { return }
         switch duty {
         case .retention: beginRetention(for: .retention)
-        case .removal: if core.logs.hasDueFiles { core.logs.collectDueFiles(slicer, then: removeDueFiles) }
+        case .removal:
+            if core.logs.hasDueFiles { core.logs.collectDueFiles(slicer, then: removeDueFiles) }
+            if isProducerCheckDue { expireProducers() }
         case .checkpoint: checkpoint()
         case .compaction:
             if !broker.roles.hasOutdatedSettings { core.compact() }
@@ -138,6 +143,25 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         for directory in core.logs.store.onlineDirectories.map(\.directory) where directory.lacksRoom {
             wait(for: directory, if: true, { directory.fileSystem.releaseFreedSpace(at: directory.path) }) {}
         }
+    }
+
+    // MARK: Idle producers
+
+    /// Retention checks expire producers too, but are too rare for a short `producer.id.expiration.ms`.
+    private var isProducerCheckDue: Bool {
+        guard let producerCheckTime else { return false }
+        let interval = Int64(core.settings[BrokerSettings.producerIDExpirationMilliseconds] / 10)
+        return core.lane.now >= producerCheckTime.adding(milliseconds: interval)
+    }
+
+    private func expireProducers() {
+        producerCheckTime = nil
+        let visit = { [self] (log: PartitionLog) -> Int in
+            // A longer time may be confirmed already.
+            if !broker.roles.hasOutdatedSettings { log.removeExpiredProducers() }
+            return 1
+        }
+        core.logs.visitLogs(slicer, visit) { [self] in producerCheckTime = core.lane.now }
     }
 
     // MARK: Checkpoints
