@@ -276,6 +276,7 @@ public final class BrokerNode: @unchecked Sendable {
                 assembly.leaveCluster(atMost: configuration.drainMilliseconds) { done(()) }
             }
         }
+        controller.perform { $0?.stopWatchingPeers() }
         for listener in listeners { listener.stopAccepting() }
         // Requests that wait in a service, such as for a rebalance, would delay the end of their connections.
         lanes.performAndWait { $0.endServices() }

@@ -159,6 +159,9 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         endParts()
     }
 
+    /// The node is about to close its connections, after which all other brokers would seem to be silent.
+    func stopWatchingPeers() { peerWatch.end() }
+
     func stop() {
         membership.end()
         for part in parts { part.stop() }

@@ -159,6 +159,8 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
         if fetch.options.replica?.nodeID == nodeID { handle(.followerAskedForMore) }
     }
 
+    func endIdleTime() { handle(.timeUp) }
+
     func connectionEnded() { handle(.connectionEnded) }
 
     func timerFired(_ tag: UInt64) {
@@ -280,6 +282,7 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
     /// which do not number their requests, could not end it when they have more partitions to ask for.
     private var mayBecomeIdle: Bool {
         fetch.waitStart != nil && !fetch.deadline.isFinal && fetch.options.replica?.requestNumber != nil
+            && !service.hasEnded
     }
 
     /// Whether the fetch may become idle, and the follower is in sync with all records and offsets.

@@ -11,6 +11,8 @@ final class FetchService: LaneService {
     let coldFetches: ColdFetches
     /// Fetches of followers that wait although time is up.
     var idleFetches: [FetchOperation] = []
+    /// The node stops, so no fetch may become idle.
+    private(set) var hasEnded = false
 
     /// The request that is being handled. Its operation copies what it needs.
     var request = FlatFetchRequest()
@@ -45,6 +47,12 @@ final class FetchService: LaneService {
 
     func metadataChanged(_ delta: MetadataDelta) {
         if delta.changesAccessControl { sessions.forgetReaders() }
+    }
+
+    /// An idle fetch would keep its connection open, and the node would wait for that.
+    func end() {
+        hasEnded = true
+        for fetch in idleFetches { fetch.endIdleTime() }
     }
 
     func close() {
