@@ -65,4 +65,20 @@ import Testing
         again.beat()
         #expect(node.streams?.members["a"]?.current.state == .stable)
     }
+
+    @Test("a member that joins again and reports only changes releases its last partition")
+    func emptyAssignment() throws {
+        let node = try GroupNode(topics: ["topic": 1])
+        var b = ConsumerClient("b")
+        try b.enter(node)
+        try b.beat(node)
+        node.ask(.enter("a", assignor: "range"))
+        try b.enter(node)
+        var reported = PartitionSet()
+        for _ in 0..<3 where b.owned != reported {
+            reported = b.owned
+            try b.beat(node)
+        }
+        #expect(b.owned.isEmpty && node.ask(.beat("a", 3)).beat?.partitions?.count == 1)
+    }
 }

@@ -116,7 +116,13 @@ extension GroupMachine {
         let key = MemberKey(group: request.groupID, member: id)
         let highestEpoch = heartbeatOrders[key, default: HeartbeatOrder()].note(
             request.memberEpoch, stored: (member.epoch, member.previousEpoch))
-        let next = draft.reconcile(updated, owned: request.memberEpoch < highestEpoch ? nil : owned)
+        let mayBeLate = request.memberEpoch < highestEpoch
+        // librdkafka does not confirm an empty assignment in the response to a join. So a member that would
+        // keep nothing gets its partitions back, and revokes them after its next heartbeat.
+        let isPostponed =
+            mayBeLate && !isNewSubscription && !hasNewMatches && !updated.assigned.isEmpty
+            && !updated.assigned.intersects(draft.target(of: id))
+        let next = isPostponed ? updated : draft.reconcile(updated, owned: mayBeLate ? nil : owned)
         note(next, before: member, in: request.groupID, now)
         // If the records create or convert the group, write them atomically, so that a crash cannot leave
         // half a group.
