@@ -12,10 +12,8 @@ extension GroupMachine {
     func describeConsumerGroup(_ id: String) -> ConsumerGroupDescribeResponse.DescribedGroup {
         typealias Described = ConsumerGroupDescribeResponse.DescribedGroup
         guard let group = consumerGroups[id] else {
-            return Described(
-                errorCode: .groupIDNotFound,
-                errorMessage: groups[id] == nil && streamsGroups[id] == nil
-                    ? "Group \(id) not found." : "Group \(id) is not a consumer group.", groupID: id)
+            let refusal = notFound(id, type: Self.consumerType)
+            return Described(errorCode: refusal.code, errorMessage: refusal.message, groupID: id)
         }
         let assignor = group.preferredAssignor ?? settings.consumerAssignors.first?.rawValue
         return Described(
@@ -25,7 +23,7 @@ extension GroupMachine {
                 ConsumerGroupDescribeResponse.Member(
                     memberID: member.id, instanceID: member.instanceID, rackID: member.rackID,
                     memberEpoch: member.epoch, clientID: member.clientID, clientHost: member.clientHost,
-                    subscribedTopicNames: member.topicNames, subscribedTopicRegex: member.pattern,
+                    subscribedTopicNames: member.topicNames, subscribedTopicRegex: member.pattern ?? "",
                     assignment: described(member.held),
                     targetAssignment: described(group.targets[member.id] ?? PartitionSet()),
                     memberType: (member.isClassic ? MemberType.classic : .consumer).rawValue)

@@ -11,6 +11,11 @@ struct GroupRefusal: Error {
         self.code = code
         self.message = message
     }
+
+    static func notFound(_ id: String, type: String, hasOtherType: Bool) -> Self {
+        Self(
+            .groupIDNotFound, hasOtherType ? "Group \(id) is not a \(type) group." : "Group \(id) not found.")
+    }
 }
 
 /// Handling of ConsumerGroupHeartbeat, with which members join, leave and get their assignments (KIP-848).
@@ -245,9 +250,7 @@ extension GroupMachine {
             let isRecorded = groups[id]?.isRecorded == true
             return ConsumerGroupDraft(ConsumerGroup(id), isRecorded ? [.classicGroup(id, nil)] : [])
         }
-        guard isJoining else {
-            throw GroupRefusal(.groupIDNotFound, "Group \(id) is not a consumer group.")
-        }
+        guard isJoining else { throw notFound(id, type: Self.consumerType) }
         return try upgrade(classic, now, &effects)
     }
 

@@ -9,9 +9,7 @@ extension GroupMachine {
                 groupID: id, groupState: ClassicGroupState.dead.rawValue)
             if caller.version >= 6 {
                 answer.errorCode = .groupIDNotFound
-                answer.errorMessage =
-                    heartbeatGroup(id) == nil && shareGroups[id] == nil
-                    ? "Group \(id) not found." : "Group \(id) is not a classic group."
+                answer.errorMessage = notFound(id, type: Self.classicType).message
             }
             return answer
         }

@@ -2,7 +2,7 @@ internal import KafkaProtocol
 
 /// Limits on the groups that clients can create, which bound the coordinator's memory.
 extension GroupMachine {
-    /// The error for a request that would create a group with too long an ID, or exceed the maximum number of
+    /// The error for a request that has an invalid group ID, or would exceed the maximum number of
     /// groups, or use the ID of a share or streams group for another type of group; otherwise nil.
     func problem(of request: GroupRequest) -> ErrorCode? {
         let id: String
@@ -14,6 +14,9 @@ extension GroupMachine {
         case .shareHeartbeat(let request, _): id = request.groupID
         case .streamsHeartbeat(let request, _): id = request.groupID
         case .shareTopics(let group, .add): id = group
+        case .describeConsumer(let group), .describeShare(let group), .describeStreams(let group):
+            // Offsets can be committed under an empty ID. Clients then go on to describe that classic group.
+            return group.isEmpty && !hasGroup(group) ? .invalidGroupID : nil
         default: return nil
         }
         if shareGroups[id] != nil {

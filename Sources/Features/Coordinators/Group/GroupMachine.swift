@@ -58,6 +58,16 @@ public final class GroupMachine: CoordinatorMachine {
         return streamsGroups[id]
     }
 
+    /// Whether a group of any type has the ID.
+    func hasGroup(_ id: String) -> Bool {
+        groups[id] != nil || shareGroups[id] != nil || heartbeatGroup(id) != nil
+    }
+
+    /// The refusal of a request for a group of one type, if no group of that type has the ID.
+    func notFound(_ id: String, type: String) -> GroupRefusal {
+        .notFound(id, type: type, hasOtherType: hasGroup(id))
+    }
+
     private func rival(ofStreamsGroup id: String) -> StreamsGroups.Rival? {
         if let group = groups[id] { return group.state == .empty ? .emptyClassic : .lasting }
         return consumerGroups[id] == nil && shareGroups[id] == nil ? nil : .lasting

@@ -47,10 +47,7 @@ extension GroupMachine {
     /// - Parameter mayCreate: returns an empty group for an unused ID. It exists once it has a record.
     func shareGroup(_ id: String, mayCreate: Bool = false) throws(GroupRefusal) -> ShareGroup {
         if let group = shareGroups[id] { return group }
-        guard groups[id] == nil, consumerGroups[id] == nil else {
-            throw GroupRefusal(.groupIDNotFound, "Group \(id) is not a share group.")
-        }
-        guard mayCreate else { throw GroupRefusal(.groupIDNotFound, "Group \(id) not found.") }
+        guard mayCreate, !hasGroup(id) else { throw notFound(id, type: ShareGroup.type) }
         return ShareGroup()
     }
 

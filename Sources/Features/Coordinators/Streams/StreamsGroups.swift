@@ -77,8 +77,7 @@ final class StreamsGroups {
     enum Rival { case emptyClassic, lasting }
 
     private static func notFound(_ id: String, _ rival: Rival?) -> GroupRefusal {
-        GroupRefusal(
-            .groupIDNotFound, rival == nil ? "Group \(id) not found." : "Group \(id) is not a streams group.")
+        .notFound(id, type: type, hasOtherType: rival != nil)
     }
 
     private func leave(_ request: StreamsGroupHeartbeatRequest, _ group: StreamsGroup) throws(GroupRefusal)
