@@ -175,4 +175,12 @@ struct ConsumerGroupTests {
         #expect(code == .invalidConfig && message.contains("is not below"), "\(message)")
         node.stop()
     }
+
+    @Test("A broker without the consumer protocol refuses heartbeats even if it is not the coordinator")
+    func switchedOff() throws {
+        let directory = try TemporaryDirectory()
+        let node = try TestNode([("group.coordinator.rebalance.protocols", "classic")], in: directory)
+        #expect(try node.client().ask(enter("a"), version: 1).errorCode == .unsupportedVersion)
+        node.stop()
+    }
 }

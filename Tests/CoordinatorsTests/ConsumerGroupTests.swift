@@ -228,9 +228,6 @@ import Testing
         let first = try #require(node.ask(.enter("", version: 0)).beat)
         #expect(first.errorCode == .none && first.memberID?.isEmpty == false)
         #expect(code(.enter("b")) == .groupMaxSizeReached)
-        var off = GroupSettings()
-        off.servesConsumerGroups = false
-        #expect(try self.node(off).ask(.enter("a")).beat?.errorCode == .unsupportedVersion)
     }
 
     @Test("subscriptions and topics that change are followed")

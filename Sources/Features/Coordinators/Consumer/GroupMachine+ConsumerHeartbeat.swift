@@ -43,9 +43,6 @@ extension GroupMachine {
         func require(_ holds: Bool, _ message: String) throws(GroupRefusal) {
             if !holds { throw GroupRefusal(.invalidRequest, message) }
         }
-        guard settings.servesConsumerGroups else {
-            throw GroupRefusal(.unsupportedVersion, "The consumer group protocol is turned off.")
-        }
         try require(!request.groupID.isEmpty, "GroupId can't be empty.")
         try require(request.instanceID != "", "InstanceId can't be empty.")
         try require(request.rackID != "", "RackId can't be empty.")

@@ -14,8 +14,6 @@ public struct GroupSettings: Hashable, Sendable {
     public var offsetsRetention: Int64 = 7 * 24 * 3_600_000
     /// The interval between checks for expired offsets (`offsets.retention.check.interval.ms`).
     public var offsetsRetentionCheck: Int64 = 600_000
-    /// Whether the KIP-848 protocol is enabled: `group.coordinator.rebalance.protocols` contains "consumer".
-    public var servesConsumerGroups = true
     /// The default session time-out in consumer groups (`group.consumer.session.timeout.ms`).
     public var consumerSession: Int64 = 45_000
     /// The default heartbeat interval in consumer groups (`group.consumer.heartbeat.interval.ms`).

@@ -4,6 +4,7 @@ internal import Coordinators
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Security
+internal import Settings
 
 /// The members of groups, and groups as administrators see them: JoinGroup, SyncGroup, Heartbeat,
 /// LeaveGroup, DescribeGroups, ListGroups and DeleteGroups; ConsumerGroupHeartbeat and ConsumerGroupDescribe.
@@ -111,6 +112,11 @@ enum GroupHandlers {
     }
 
     private static func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ context: RequestContext) {
+        guard context.core.settings[BrokerSettings.groupProtocols].contains(.consumer) else {
+            let advice = "The consumer protocol is off. Add it to \(BrokerSettings.groupProtocols.name)."
+            noteHeartbeat(of: request.groupID, .unsupportedVersion, advice, context)
+            return context.respond(ConsumerGroupHeartbeatResponse(errorCode: .unsupportedVersion))
+        }
         var caller = context.groupCaller
         caller.mayDescribeTopic = topicPermission(in: request.groupID, context)
         let question = GroupRequest.consumerHeartbeat(request, caller)

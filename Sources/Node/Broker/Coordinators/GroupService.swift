@@ -73,7 +73,6 @@ extension SettingValues {
         result.offsetMetadataByteCount = self[BrokerSettings.offsetMetadataBytes]
         result.offsetsRetention = Int64(self[BrokerSettings.offsetsRetentionMinutes]) * 60_000
         result.offsetsRetentionCheck = self[BrokerSettings.offsetsRetentionCheckMilliseconds]
-        result.servesConsumerGroups = self[BrokerSettings.groupProtocols].contains(.consumer)
         result.consumerSession = Int64(self[BrokerSettings.consumerGroupSessionMilliseconds])
         result.consumerHeartbeat = Int64(self[BrokerSettings.consumerGroupHeartbeatMilliseconds])
         result.consumerMaximumSize = self[BrokerSettings.consumerGroupMaximumSize]
