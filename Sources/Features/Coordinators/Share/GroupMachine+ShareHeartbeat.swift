@@ -45,7 +45,7 @@ extension GroupMachine {
         let interval = environment.ownSettings(of: id).shareHeartbeat ?? settings.shareHeartbeat
         var response = ShareGroupHeartbeatResponse(
             memberID: memberID, memberEpoch: epoch, heartbeatIntervalMilliseconds: Int32(clamping: interval))
-        if request.memberEpoch != epoch || names != nil || assigned != member.assigned {
+        if request.memberEpoch != member.epoch || names != nil || assigned != member.assigned {
             response.assignment = ShareGroupHeartbeatResponse.Assignment(
                 topicPartitions: assigned.sorted.map { .init(topicID: $0.topic, partitions: $0.partitions) })
         }
