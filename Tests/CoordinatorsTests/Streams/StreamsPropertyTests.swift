@@ -143,4 +143,13 @@ import Testing
             #expect(thread.active.allSatisfy { $0.subtopology.text == "0" || known.contains($0) })
         }
     }
+
+    @Test("members that start together take their tasks in turn")
+    func turns() throws {
+        let plan = TopologyPlan(StreamsTopology(.counting), try GroupNode.forStreams().topics)
+        let member = StreamsGroupMemberMetadataValue(processID: "p")
+        let tasks = StickyTaskAssignor.assign(
+            plan, to: [member, member], previous: [[], []], StreamsGroupSettings())
+        #expect(tasks[0].map(\.task.partition) == [0, 0] && tasks[1].map(\.task.partition) == [1, 1])
+    }
 }

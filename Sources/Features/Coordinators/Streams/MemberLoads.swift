@@ -97,8 +97,9 @@ struct MemberLoads {
 /// Finds the least loaded of some numbers. Loads only grow, so an entry is corrected when it comes first.
 private struct LoadQueue {
     private var heap = DeadlineQueue<Int>()
-    /// The last result, which is kept outside the heap.
+    /// The last result and its load at that time. It is kept outside the heap.
     private var front: Int?
+    private var frontLoad: Int64 = 0
 
     mutating func add(_ number: Int) { heap.add(number, at: 0) }
 
@@ -107,8 +108,10 @@ private struct LoadQueue {
     mutating func least(excluded: [Int] = [], load: (Int) -> Int64) -> Int? {
         if let last = front.take() {
             let current = load(last)
-            if current <= heap.first ?? .max, !excluded.contains(last) {
-                front = last
+            // Equally loaded numbers take turns.
+            let isLeast = current == frontLoad ? current <= heap.first ?? .max : current < heap.first ?? .max
+            if isLeast, !excluded.contains(last) {
+                (front, frontLoad) = (last, current)
                 return last
             }
             heap.add(last, at: current)
@@ -118,7 +121,7 @@ private struct LoadQueue {
             if excluded.contains(next.element) {
                 skipped.append(next.element)
             } else if load(next.element) == next.deadline {
-                front = next.element
+                (front, frontLoad) = (next.element, next.deadline)
             } else {
                 heap.add(next.element, at: load(next.element))
             }
