@@ -11,6 +11,11 @@ struct GroupRefusal: Error {
         self.code = code
         self.message = message
     }
+
+    static func notFound(_ id: String, type: String, hasOtherType: Bool) -> Self {
+        Self(
+            .groupIDNotFound, hasOtherType ? "Group \(id) is not a \(type) group." : "Group \(id) not found.")
+    }
 }
 
 /// Handling of ConsumerGroupHeartbeat, with which members join, leave and get their assignments (KIP-848).
@@ -37,9 +42,6 @@ extension GroupMachine {
     ) throws(GroupRefusal) {
         func require(_ holds: Bool, _ message: String) throws(GroupRefusal) {
             if !holds { throw GroupRefusal(.invalidRequest, message) }
-        }
-        guard settings.servesConsumerGroups else {
-            throw GroupRefusal(.unsupportedVersion, "The consumer group protocol is turned off.")
         }
         try require(!request.groupID.isEmpty, "GroupId can't be empty.")
         try require(request.instanceID != "", "InstanceId can't be empty.")
@@ -116,7 +118,13 @@ extension GroupMachine {
         let key = MemberKey(group: request.groupID, member: id)
         let highestEpoch = heartbeatOrders[key, default: HeartbeatOrder()].note(
             request.memberEpoch, stored: (member.epoch, member.previousEpoch))
-        let next = draft.reconcile(updated, owned: request.memberEpoch < highestEpoch ? nil : owned)
+        let mayBeLate = request.memberEpoch < highestEpoch
+        // librdkafka does not confirm an empty assignment in the response to a join. So a member that would
+        // keep nothing gets its partitions back, and revokes them after its next heartbeat.
+        let isPostponed =
+            mayBeLate && !isNewSubscription && !hasNewMatches && !updated.assigned.isEmpty
+            && !updated.assigned.intersects(draft.target(of: id))
+        let next = isPostponed ? updated : draft.reconcile(updated, owned: mayBeLate ? nil : owned)
         note(next, before: member, in: request.groupID, now)
         // If the records create or convert the group, write them atomically, so that a crash cannot leave
         // half a group.
@@ -239,9 +247,7 @@ extension GroupMachine {
             let isRecorded = groups[id]?.isRecorded == true
             return ConsumerGroupDraft(ConsumerGroup(id), isRecorded ? [.classicGroup(id, nil)] : [])
         }
-        guard isJoining else {
-            throw GroupRefusal(.groupIDNotFound, "Group \(id) is not a consumer group.")
-        }
+        guard isJoining else { throw notFound(id, type: Self.consumerType) }
         return try upgrade(classic, now, &effects)
     }
 
