@@ -55,6 +55,14 @@ public struct ResponseTicket: Sendable {
         connection.hold(sequence, holder, byteCount: byteCount)
     }
 
+    /// Runs `work` once all earlier responses of the connection are complete, and never if it closes first.
+    /// - Parameter byteCount: the memory that the request occupies, as in `hold`.
+    public func afterEarlierResponses(byteCount: Int, _ work: @escaping () -> Void) {
+        if connection.isClosed { return }
+        if sequence == connection.responses.nextSequence { return work() }
+        connection.responses.postpone(PostponedRequest(sequence, work), byteCount: byteCount)
+    }
+
     /// Completes a request that gets no response, such as a produce request with acks=0.
     public func completeWithoutResponse() { connection.complete(sequence, nil) }
 
@@ -70,6 +78,21 @@ public struct ResponseTicket: Sendable {
     }
 }
 
+/// A request that is handled only when its response is the next to be sent.
+final class PostponedRequest: TicketHolder, TimerHandler {
+    let sequence: UInt64
+    private var work: (() -> Void)?
+
+    init(_ sequence: UInt64, _ work: @escaping () -> Void) {
+        self.sequence = sequence
+        self.work = work
+    }
+
+    func timerFired(_ tag: UInt64) { work.take()?() }
+
+    func connectionEnded() { work = nil }
+}
+
 /// Keeps the responses of one connection in request order. Each request has a slot until its response and all
 /// earlier ones are complete.
 struct ResponseQueue {
@@ -82,6 +105,7 @@ struct ResponseQueue {
     }
 
     private var places = Backlog<Place>()
+    private var postponed: [PostponedRequest] = []
     /// The sequence number of the oldest request in the queue.
     private var head: UInt64 = 0
     /// The memory of responses that wait for an earlier one, plus the memory registered with `hold`.
@@ -106,6 +130,17 @@ struct ResponseQueue {
         guard sequence >= head, let known = heldByteCount(Int(sequence - head)) else { return }
         places[Int(sequence - head)] = .held(holder, byteCount: byteCount)
         memoryByteCount += byteCount - known
+    }
+
+    mutating func postpone(_ request: PostponedRequest, byteCount: Int) {
+        hold(request.sequence, request, byteCount: byteCount)
+        postponed.append(request)
+    }
+
+    /// Removes and returns the postponed request whose turn has come.
+    mutating func takePostponed() -> PostponedRequest? {
+        guard let place = postponed.firstIndex(where: { [head] in $0.sequence == head }) else { return nil }
+        return postponed.remove(at: place)
     }
 
     /// The memory that is registered for the request in slot `number`; nil if its response is complete.
@@ -167,6 +202,7 @@ struct ResponseQueue {
         }
         head += UInt64(places.count)
         places.removeAll()
+        postponed = []
         memoryByteCount = 0
         return holders
     }

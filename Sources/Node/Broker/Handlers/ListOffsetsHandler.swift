@@ -4,6 +4,7 @@ internal import LogStorage
 internal import RecordFormat
 internal import RemoteLog
 internal import Replication
+internal import Transport
 
 /// ListOffsets: offsets by place and by time.
 ///
@@ -14,7 +15,14 @@ internal import Replication
 /// | followers | node ID | the leader | log end offset |
 enum ListOffsetsHandler {
     static let served = ServedAPI(0...11, .topic(.describe)) { (request: ListOffsetsRequest, context) in
-        handle(request, context)
+        guard request.replicaID == consumerID, context.connection.requestsInFlight > 1 else {
+            return handle(request, context)
+        }
+        // A waiting fetch may yet return records beyond the present end. Java's consumer would then keep the
+        // older end offset, and Kafka Streams stops a task whose lag is -1.
+        context.ticket.afterEarlierResponses(byteCount: context.byteCount * decodedSizeFactor) {
+            context.broker.quotas.count(for: context.caller) { handle(request, context) }
+        }
     }
 
     /// Times that stand for a place in the log.
@@ -30,6 +38,8 @@ enum ListOffsetsHandler {
     }
 
     private static let consumerID: Int32 = -1
+    /// A generous estimate of a decoded request's memory, as a multiple of its size on the wire.
+    private static let decodedSizeFactor = 8
 
     private struct Question: LogEndQuestion {
         let partition: TopicPartition
