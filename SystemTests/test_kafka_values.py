@@ -23,6 +23,12 @@ def test_a_file_is_valid_and_the_check_names_what_applies(system, line, note):
     assert checked.status == 0 and note in checked.output
 
 
+def test_empty_trusted_certificates_are_refused(system):
+    file = system.new_path("server.properties")
+    file.write_text("ssl.truststore.certificates=")
+    assert system.run(system.dmq, "server", "--check", "--config", file).status != 0
+
+
 def test_assignment_intervals_change_while_the_broker_runs(system):
     site = Site(system, {})
     for kind in ("consumer", "share", "streams"):

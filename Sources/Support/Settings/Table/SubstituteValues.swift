@@ -68,9 +68,10 @@ enum SubstituteValues {
 
     /// Whether an empty value in a file counts as not set. Templates leave the secrets that they do not need
     /// empty. A listener's empty key or certificate is not among them: the general one would take its place.
+    /// Nor are trusted certificates, without which the system's authorities would be trusted.
     static func mayBeEmpty(_ setting: SettingDescriptor) -> Bool {
         let name = setting.name
-        return setting.isSensitive
+        return setting.isSensitive && name != "ssl.truststore.certificates"
             && (name.hasPrefix("ssl.") || name.hasSuffix(".password") || name.hasPrefix("delegation."))
     }
 
