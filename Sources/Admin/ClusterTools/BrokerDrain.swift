@@ -33,7 +33,7 @@ public struct BrokerDrain: Sendable {
     public let preview: BalanceStatus?
     /// Whether the broker runs.
     public let isOnline: Bool
-    /// Other offline brokers with replicas of its partitions. A move ends only when those are in sync too.
+    /// Other brokers with offline replicas of its partitions. A move ends only when those are in sync too.
     public let awaitedBrokers: [Int32]
     private let broker: Int32
     private let replacement: Int32?

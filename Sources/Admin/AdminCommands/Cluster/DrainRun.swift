@@ -50,8 +50,8 @@ struct DrainRun {
         complain("without a leader nothing can be copied of", plan.leaderless)
         if !drain.awaitedBrokers.isEmpty {
             Terminal.complain(
-                "warning: some moves wait for replicas on offline \(brokerList(drain.awaitedBrokers)); "
-                    + "start or drain them too")
+                "warning: some moves wait for offline replicas on \(brokerList(drain.awaitedBrokers)); "
+                    + "start them, replace their failed disks, or drain them too")
         }
         return plan.stuck.count + plan.leaderless.count
     }
