@@ -191,9 +191,8 @@ public final class Controller {
         pendingImage = image
         state = .active
         hasBeenActive = true
-        let first = image.isEmpty ? bootstrapRecords : []
-        quorum.namesDisksByItself = !image.applying(first).isAdoptedFromKafka
-        var own = [first]
+        var own: [[MetadataRecord]] = [image.isEmpty ? bootstrapRecords : []]
+        quorum.namesDisksByItself = !image.applying(own[0]).isAdoptedFromKafka
         if committed.transaction.isOpen { own.insert([.abortTransaction(AbortTransactionRecord())], at: 0) }
         own.append(newDisks.endsOfFilledVacancies)
         // Add the cluster-wide min.insync.replicas if it is missing. Eligible leader replicas need it, but

@@ -118,7 +118,7 @@ struct ImageSecurity {
         }
     }
 
-    /// With a JAAS file, Kafka starts although PLAIN has no module there, and admits nobody with it. A
+    /// With a JAAS file, Kafka starts although PLAIN has no module there, and refuses its logins. A
     /// listener that has other mechanisms then offers only those.
     private mutating func removePlain(ifMissingIn path: String, _ plan: ListenerPlan) {
         let (setting, plain) = (BrokerSettings.saslMechanisms, SaslMechanism.plain.name)
