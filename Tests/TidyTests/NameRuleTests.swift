@@ -39,7 +39,7 @@ private let otherKeys: [String: [String]] = [
     ],
     "listeners, hosts and paths from the node's settings": [
         "Broker/Assembly/", "Broker/Core/Configuration/", "Broker/Core/Disks/",
-        "Broker/Core/Lane/StrayExpiry.swift",
+        "Broker/Core/Lane/StrayExpiry.swift", "Broker/Core/Controller/BrokerMembership.swift",
         "Broker/Core/Waiting/BlockingWork.swift", "Broker/Core/Lane/LaneMaintenance.swift",
         "Broker/Metrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
         "Security/Sasl/JAASConfiguration.swift", "dmq/Environment/ImageSecurity.swift",
