@@ -147,7 +147,8 @@ class Renewal:
         self.settings = {
             "listeners": "SSL://127.0.0.1:0",
             "ssl.keystore.location": self.first,
-            "ssl.truststore.location": self.folder / "ca.pem",
+            # A copy, because `issue` writes the original again, and the broker would notice that.
+            "ssl.truststore.location": shutil.copy(self.folder / "ca.pem", system.new_path("ca.pem")),
         }
 
     def issue(self):
