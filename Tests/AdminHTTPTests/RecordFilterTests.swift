@@ -3,6 +3,24 @@ import Testing
 
 @testable import AdminHTTP
 
+extension RecordFilter {
+    /// Both steps, as a search takes them.
+    fileprivate func matches(_ record: Record) -> Bool {
+        var builder = RecordBatchBuilder(codec: .none)
+        builder.append(record)
+        do {
+            let batch = try builder.finish(compressor: Compressor())
+            let bytes = batch.span.bytes
+            var cursor = try RecordCursor(
+                bytes, header: RecordBatchHeader(parsing: bytes), decompressor: Decompressor(maximumByteCount: 1024))
+            if let view = try cursor.next(), mayMatch(view) { return matches(candidate: record) }
+        } catch {
+            Issue.record(error)
+        }
+        return false
+    }
+}
+
 @Suite("Search in records")
 struct RecordFilterTests {
     private let record = Record(

@@ -7,7 +7,7 @@ internal import TextFormats
 
 /// Search in the records of all partitions of a topic.
 enum SearchEndpoints {
-    private static let text = "text that it contains, which is searched for as UTF-8, also in decoded JSON"
+    private static let text = "text that it contains, also with escapes, in decoded JSON or as a binary number"
 
     static let all = [
         Endpoint(
@@ -149,10 +149,9 @@ enum SearchEndpoints {
     // MARK: Reading
 
     /// What one request reads at most: people wait for the answer, and other requests for the disk.
-    private static let totalByteCount = 16 << 20
+    private static let totalByteCount = 64 << 20
     private static let totalNanoseconds: UInt64 = 1_000_000_000
     private static let fetchByteCount: Int32 = 1 << 20
-    private static let leastFetchByteCount = 16 << 10
 
     /// A search within one request.
     private struct Search {
@@ -180,18 +179,19 @@ enum SearchEndpoints {
                     let (answer, frame) = try RecordEndpoints.fetch(
                         place.partition, from: place.next, byteCount: fetchByteCount, call
                     ).waitHere()
-                    let read = try FetchedBatches(
-                        frame, answer, from: place.next, before: place.bound, limit: share,
-                        subject: RecordEndpoints.subject(place.partition), decoder: matcher.decoder
-                    ) { record in
-                        guard let match = matcher.match(record) else { return false }
-                        found.append((place.partition.partition, match))
+                    let goal = found.count + share
+                    let batches = BatchWalk(frame, answer, subject: RecordEndpoints.subject(place.partition))
+                    let next = try batches.records(from: place.next, before: place.bound) { record, _ in
+                        if found.count == goal || matcher.isExhausted { return false }
+                        readCount += 1
+                        if matcher.filter.mayMatch(record), let match = matcher.match(Record(record)) {
+                            found.append((place.partition.partition, match))
+                        }
                         return true
                     }
-                    readCount += read.readCount
                     byteCount += frame.bytes.byteCount
-                    places[index].next = min(read.nextOffset, place.bound)
-                    places[index].isDone = read.nextOffset >= place.bound || read.nextOffset == place.next
+                    places[index].next = min(next, place.bound)
+                    places[index].isDone = next >= place.bound || next == place.next
                     if !hasTime { return }
                 }
             }
@@ -201,28 +201,15 @@ enum SearchEndpoints {
         /// order holds across requests, unless timestamps decrease within a partition.
         mutating func readMerged(isBackward: Bool) throws(RequestRefusal) {
             let precedes: (Int64, Int64) -> Bool = { isBackward ? $0 > $1 : $0 < $1 }
-            let length = limit / max(places.count, 1) + 1
-            var readers = places.map {
+            let readers = places.map {
                 WindowReader(
-                    $0.partition, from: $0.next, before: $0.bound, isBackward: isBackward,
-                    windowLength: length)
+                    $0.partition, from: $0.next, before: $0.bound, isBackward: isBackward, limit: limit,
+                    readerCount: places.count)
             }
             // No record can be taken before each partition has a window, so the first ones are not counted.
-            for index in readers.indices where readers[index].needsWindow { try readWindow(&readers[index]) }
-            (byteCount, began) = (0, call.server.timeSource.monotonicNanoseconds())
-            while found.count < limit {
-                if let index = readers.firstIndex(where: \.needsWindow) {
-                    guard hasTime else { break }
-                    try readWindow(&readers[index])
-                    continue
-                }
-                guard let index = Self.first(of: readers, by: precedes) else { break }
-                readCount += 1
-                guard let candidate = readers[index].takeRecord() else { continue }
-                try take(candidate, of: readers[index].partition)
-                if case .match = candidate { continue }
-                guard hasTime else { break }
-            }
+            for reader in readers where !reader.isDone { _ = try reader.readWindow(call, matcher) }
+            began = call.server.timeSource.monotonicNanoseconds()
+            try merge(readers)
             found.sort {
                 precedes($0.preview.record.timestamp.rawValue, $1.preview.record.timestamp.rawValue)
             }
@@ -232,13 +219,39 @@ enum SearchEndpoints {
             }
         }
 
+        private mutating func merge(_ readers: [WindowReader]) throws(RequestRefusal) {
+            // The indexes of the readers by their ranks. One that needs a window comes first.
+            var queue = DeadlineQueue<Int>()
+            for (index, reader) in readers.enumerated() { queue.add(index, at: reader.rank ?? .min) }
+            while let index = queue.takeDue(.max)?.element {
+                let (reader, rival) = (readers[index], queue.first ?? .max)
+                while !reader.isDone {
+                    guard let rank = reader.rank else {
+                        guard hasTime else { return }
+                        byteCount += try reader.readWindow(call, matcher)
+                        continue
+                    }
+                    if rank > rival {
+                        queue.add(index, at: rank)
+                        break
+                    }
+                    readCount += 1
+                    guard let candidate = reader.takeRecord() else { continue }
+                    try take(candidate, of: reader.partition)
+                    if found.count == limit { return }
+                    if case .match = candidate { continue }
+                    guard hasTime else { return }
+                }
+            }
+        }
+
         private mutating func take(_ candidate: RecordMatcher.Candidate, of partition: TopicPartition)
             throws(RequestRefusal)
         {
             let match: RecordJSON.Preview?
             switch candidate {
             case .match(let preview): match = preview
-            case .undecoded(let record): match = matcher.match(record)
+            case .undecoded(let record): match = matcher.match(kept: record)
             case .dropped(let offset):
                 let (answer, frame) = try RecordEndpoints.fetch(partition, from: offset, byteCount: 1, call)
                     .waitHere()
@@ -246,27 +259,9 @@ enum SearchEndpoints {
                 let read = try FetchedBatches(
                     frame, answer, from: offset, before: offset + 1, limit: 1,
                     subject: RecordEndpoints.subject(partition))
-                match = read.records.first.flatMap(matcher.match)
+                match = read.records.first.flatMap { matcher.match($0) }
             }
             if let match { found.append((partition.partition, match)) }
-        }
-
-        private static func first(of readers: [WindowReader], by precedes: (Int64, Int64) -> Bool) -> Int? {
-            var best: (index: Int, timestamp: Int64)?
-            for index in readers.indices {
-                guard let timestamp = readers[index].nextTimestamp else { continue }
-                if let best, !precedes(timestamp, best.timestamp) { continue }
-                best = (index, timestamp)
-            }
-            return best?.index
-        }
-
-        private mutating func readWindow(_ reader: inout WindowReader) throws(RequestRefusal) {
-            // Several windows of each partition fit into one request.
-            let share = Int32(max(totalByteCount / 8 / places.count, leastFetchByteCount))
-            let fetched = try reader.readWindow(
-                fetchByteCount: min(share, fetchByteCount), call, select: matcher.candidate)
-            byteCount += fetched
         }
     }
 
