@@ -63,6 +63,13 @@ def test_schemas_are_registered_and_compared_and_decode_records_behind_a_proxy(s
     assert broker.stop() == 0
 
 
+@pytest.mark.seconds(15)
+def test_records_and_dead_letters_are_produced_with_their_schemas_edited_and_resent(system):
+    broker = system.broker(SMALL)
+    system.script("console_produce.py", broker.address, system.dmq, system.new_path("downloads"))
+    assert broker.stop() == 0
+
+
 @pytest.mark.seconds(10)
 def test_a_queue_shows_what_holds_it_up_and_is_deleted(system):
     broker, key = system.broker(SMALL), "<b>key</b>"
@@ -119,6 +126,8 @@ def test_a_user_with_few_rights_meets_no_error_and_is_offered_only_what_works(sy
     admin = f"-b {address} -X sasl.mechanism=PLAIN -X sasl.username=admin -X sasl.password=secret"
     for line in ("produce orders", "consume orders -g readers -n 1", "queue create jobs"):
         dmq(system, f"{line} {admin}", b"first order\n")
+    origin = {"__dlq.errors.group": "jobs", "__dlq.errors.topic": "jobs"}
+    Rest(address, basic("admin")).post("storage/topics/orders/partitions/0", {"headers": origin}, 201)
     system.script("console_rights.py", address, system.dmq, *admin.split())
     found = Rest(address, basic("bob")).get("permissions?name=readers")
     assert (found["topic"], sorted(found["group"])) == ([], ["Describe", "Read"])

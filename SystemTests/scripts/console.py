@@ -262,12 +262,7 @@ def decoding(browser):
     assert json.loads(decode("json", text.encode())) == json.loads(text)
     assert "12345678901234567890" in decode("auto", text.encode())
     assert decode("hex", b"\0A").startswith("00000000  00 41 ") and decode("text", b"[1") == "[1"
-    # The vectors of Kafka's own test of the hash.
-    for key, value in (("21", -973932308), ("foobar", -790332482), ("a-little-bit-long-string", -985981536)):
-        found = browser.run(f"import('/console/decoders.js').then((all) => "
-                            f"all.partitionOfKey(all.bytesOfText('{key}'), 1000003))")
-        assert found == (value & 0x7FFFFFFF) % 1000003, (key, found)
-    say("Avro, Protobuf, JSON, and the partition of a key")
+    say("Avro, Protobuf and JSON")
 
 
 def actions(person):

@@ -1,6 +1,7 @@
 """The web console while a user gets one right after another: console_rights.py HOST:PORT DMQ OPTION...
 
 The options log dmq in as an administrator. There are a topic orders, a group readers and a queue jobs.
+The second record of orders is a dead letter of jobs.
 """
 
 import subprocess
@@ -11,7 +12,8 @@ from console import Person
 from console_access import sign_in
 from console_steps import go, texts
 
-CHANGES = ("Create", "Delete", "Add", "Produce", "Change", "Reset", "Redrive", "Scrub", "Pause", "Set ")
+CHANGES = ("Create", "Delete", "Add", "Produce", "Change", "Reset", "Redrive", "Scrub", "Pause", "Set ", "Edit")
+RECORD, LETTER = (f"topics/orders/records?partition=0&offset={offset}" for offset in (0, 1))
 # The right to add, a page, a text that shows that it has loaded, and its buttons that change something.
 STEPS = [
     (None, "groups", "There are no groups", []),
@@ -23,6 +25,8 @@ STEPS = [
     (None, "topics/orders/consumers", "No consumer group", []),
     (None, "topics/orders/records", "needs the permission Read", []),
     ("read topic:orders", "topics/orders", "first order", []),
+    (None, RECORD, "Copy link", []),
+    (None, LETTER, "Copy link", []),
     ("describeconfigs topic:orders", "topics/orders/settings", "cleanup.policy", []),
     ("delete topic:orders", "topics/orders", "first order", ["Delete topic"]),
     ("write topic:jobs", "topics/jobs", "Partition 0", ["Produce record"]),
@@ -30,6 +34,8 @@ STEPS = [
     ("create topic:new", "topics", "orders", ["Create topic"]),
     ("describe group:readers", "groups/readers", "Committed offset", []),
     ("describe group:jobs", "queues/jobs", "In flight", []),
+    (None, LETTER, "Copy link", ["Delete topic", "Edit and send back"]),
+    ("write topic:orders", RECORD, "Copy link", ["Delete topic", "Produce record", "Edit and resend"]),
     ("read group:readers", "groups/readers", "Committed offset", ["Reset offsets"]),
     ("describeconfigs cluster", "quotas", "There are no quotas", []),
     ("describe cluster", "", "Brokers online", []),

@@ -63,6 +63,27 @@ static const unsigned char records_js[] = {
 static const unsigned char queues_js[] = {
 #embed "Pages/queues.js"
 };
+static const unsigned char details_js[] = {
+#embed "Pages/details.js"
+};
+static const unsigned char editors_js[] = {
+#embed "Pages/editors.js"
+};
+static const unsigned char encodings_js[] = {
+#embed "Pages/encodings.js"
+};
+static const unsigned char parts_js[] = {
+#embed "Pages/parts.js"
+};
+static const unsigned char pointer_js[] = {
+#embed "Pages/pointer.js"
+};
+static const unsigned char produce_js[] = {
+#embed "Pages/produce.js"
+};
+static const unsigned char samples_js[] = {
+#embed "Pages/samples.js"
+};
 static const unsigned char groups_js[] = {
 #embed "Pages/groups.js"
 };
@@ -137,6 +158,13 @@ static const struct dmq_console_page pages[] = {
     PAGE("tiers.js", tiers_js),
     PAGE("topics.js", topics_js),
     PAGE("records.js", records_js),
+    PAGE("details.js", details_js),
+    PAGE("editors.js", editors_js),
+    PAGE("encodings.js", encodings_js),
+    PAGE("parts.js", parts_js),
+    PAGE("pointer.js", pointer_js),
+    PAGE("produce.js", produce_js),
+    PAGE("samples.js", samples_js),
     PAGE("groups.js", groups_js),
     PAGE("queues.js", queues_js),
     PAGE("brokers.js", brokers_js),

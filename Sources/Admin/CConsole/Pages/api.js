@@ -41,12 +41,22 @@ export async function signOut() {
 }
 
 export class Refusal extends Error {
-    constructor(status, code, message, hint) {
+    constructor(status, code, message, hint, details = {}) {
         super(message);
         this.status = status;
         this.code = code;
         this.hint = hint;
+        this.details = details;
     }
+}
+
+// Some producers set timestamps in nanoseconds, which a number rounds. An export needs their digits.
+function parse(text) {
+    if (!/"timestamp":\d{16}/.test(text)) return JSON.parse(text);
+    return JSON.parse(text, function (key, value, context) {
+        if (key === 'timestamp') this.timestampDigits = context?.source;
+        return value;
+    });
 }
 
 async function send(method, path, body, signal, credentials = authorization) {
@@ -65,11 +75,11 @@ async function send(method, path, body, signal, credentials = authorization) {
         throw new Refusal(0, 'unreachable', 'The broker does not respond.',
             'Check that it is running, or open the console of another broker. The page keeps trying.');
     }
-    if (response.ok) return response.json();
+    if (response.ok) return parse(await response.text());
     let told = {};
     try { told = await response.json(); } catch { /* A proxy may answer with another type. */ }
     throw new Refusal(response.status, told.error ?? 'unknown',
-        told.message ?? `The answer has status ${response.status}.`, told.hint ?? '');
+        told.message ?? `The answer has status ${response.status}.`, told.hint ?? '', told);
 }
 
 // Sends a request, after a login if the node asks for one. Several requests wait for the same login.

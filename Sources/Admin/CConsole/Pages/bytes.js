@@ -16,3 +16,16 @@ export function textOfFile(bytes) {
         ?? (textOfBytes(bytes) === null ? 'windows-1252' : 'utf-8');
     return new TextDecoder(encoding).decode(bytes);
 }
+
+// The digits of what Java's IntegerSerializer or LongSerializer has written; null for text and for other lengths.
+// The node's search reads numbers by the same rule.
+export function numberOfBytes(bytes) {
+    if (bytes.length !== 4 && bytes.length !== 8 || isReadable(bytes)) return null;
+    return String(BigInt.asIntN(8 * bytes.length, BigInt(hexOfBytes(bytes))));
+}
+
+export const numberType = (bytes) => bytes.length === 8 ? 'Long' : 'Integer';
+
+// Whether bytes are UTF-8 without other controls than tabs and line ends.
+export const isReadable = (bytes) => textOfBytes(bytes) !== null
+    && bytes.every((byte) => byte >= 0x20 ? byte !== 0x7f : [9, 10, 13].includes(byte));

@@ -1,6 +1,7 @@
 // Bytes of keys and values as text: JSON, hexadecimal, Avro and Protocol Buffers.
 
 import { textOfBytes } from './bytes.js';
+import { unescaped } from './json.js';
 import { decodePasted } from './pasted.js';
 
 export const kinds = [['auto', 'Automatic'], ['text', 'Text'], ['json', 'JSON'], ['hex', 'Hexadecimal'],
@@ -25,13 +26,13 @@ export function plainText(bytes, kind = 'auto') {
     case 'json': {
         const text = textOfBytes(bytes);
         if (text === null) throw new Error('These bytes are not text, so they are not JSON.');
-        return indented(text);
+        return unescaped(indented(text));
     }
     default: {
         const text = textOfBytes(bytes);
         if (text === null) return hex(bytes);
-        if (kind === 'text' || !/^\s*[{[]/.test(text)) return text;
-        try { return indented(text); } catch { return text; }
+        if (kind === 'text' || !/^\s*[{["]/.test(text)) return text;
+        try { return unescaped(indented(text)); } catch { return text; }
     }
     }
 }
@@ -47,10 +48,12 @@ export function hex(bytes) {
     return lines.join('\n');
 }
 
+export const jsonTokens = /"(?:[^"\\]+|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
+
 // JSON with line ends and indents. Numbers keep all their digits: their text is copied.
 export function indented(text) {
     JSON.parse(text);
-    const tokens = text.match(/"(?:[^"\\]+|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
+    const tokens = text.match(jsonTokens) ?? [];
     let [result, depth] = ['', 0];
     const line = () => '\n' + '  '.repeat(depth);
     tokens.forEach((token, index) => {
@@ -65,25 +68,4 @@ export function indented(text) {
         else result += token === ':' ? ': ' : token;
     });
     return result;
-}
-
-// The partition that Kafka's producers choose for a key: murmur2 of its bytes.
-export function partitionOfKey(bytes, count) {
-    const [factor, shift] = [0x5bd1e995, 24];
-    let hash = 0x9747b28c ^ bytes.length;
-    const whole = bytes.length & ~3;
-    for (let place = 0; place < whole; place += 4) {
-        let part = bytes[place] | bytes[place + 1] << 8 | bytes[place + 2] << 16 | bytes[place + 3] << 24;
-        part = Math.imul(part, factor);
-        part ^= part >>> shift;
-        hash = Math.imul(hash, factor) ^ Math.imul(part, factor);
-    }
-    const rest = bytes.length - whole;
-    if (rest > 2) hash ^= bytes[whole + 2] << 16;
-    if (rest > 1) hash ^= bytes[whole + 1] << 8;
-    if (rest > 0) hash = Math.imul(hash ^ bytes[whole], factor);
-    hash ^= hash >>> 13;
-    hash = Math.imul(hash, factor);
-    hash ^= hash >>> 15;
-    return (hash & 0x7fffffff) % count;
 }

@@ -27,9 +27,8 @@ export function download(name, parts) {
     setTimeout(() => URL.revokeObjectURL(address), 60000);
 }
 
-// One line of JSON with the field names of the REST interface.
-export function recordLine(record) {
-    const names = ['partition', 'offset', 'timestamp', 'key', 'keyBase64', 'value', 'valueBase64', 'keyDecoded',
-        'valueDecoded', 'headers'];
-    return `${JSON.stringify(Object.fromEntries(names.map((name) => [name, record[name]])))}\n`;
+// A record as the node has sent it, in one line that `dmq produce --from-json` reads.
+export function recordLine({ timestampDigits, ...record }, partitionCount) {
+    const timestamp = timestampDigits ? JSON.rawJSON(timestampDigits) : record.timestamp;
+    return `${JSON.stringify({ ...record, timestamp, partitionCount })}\n`;
 }

@@ -23,3 +23,9 @@ export function coloured(original) {
     }
     return [...nodes, text.slice(end)];
 }
+
+// JSON with the characters that its producer has escaped without need. Other text stays as it is.
+export function unescaped(text) {
+    if (!beginsAsJSON.test(text) && !text.startsWith('"')) return text;
+    return text.replace(/(?:\\u[\da-fA-F]{4})+|\\[/\\]/g, (run) => JSON.stringify(JSON.parse(`"${run}"`)).slice(1, -1));
+}

@@ -1,16 +1,14 @@
-// Records of a topic: search, live tail, decoding, and writing one.
+// Records of a topic: the list, its search and the live tail.
 
-import { api, get, post, query } from './api.js';
-import { hexOfBytes, textOfBytes } from './bytes.js';
-import { bytesOfBase64, bytesOfText, decode, hex, indented, kinds, needsSchema, partitionOfKey, plainText }
-    from './decoders.js';
-import { button, confirm, data, dialog, field, h, kept, note, options, refusal, say, show, table, time }
-    from './elements.js';
-import { copy, download, recordLine } from './export.js';
-import { coloured } from './json.js';
-import { recordPath, topicPath } from './overview.js';
+import { api, get, query } from './api.js';
+import { kinds, needsSchema } from './decoders.js';
+import { details, exportButtons, partLine, registeredJSON } from './details.js';
+import { button, data, field, h, kept, note, options, refusal, say, show, time } from './elements.js';
+import { download, recordLine } from './export.js';
+import { topicPath } from './overview.js';
+import { bytesOf, framedValue } from './parts.js';
 import { pastedPreviews } from './pasted.js';
-import { schemaLink } from './schemas.js';
+import { produce, resendButton } from './produce.js';
 import { bytes, count, isDate, perSecond, plural, time as localTime, zoneName } from './text.js';
 
 const pageSize = 50;
@@ -18,22 +16,12 @@ const pageSize = 50;
 const tailSize = 200;
 // How many of the newest records a live tail searches at most once it has fallen behind.
 const largestReach = 5000;
-// Longer text is shown when asked for.
-const longText = 20000;
 // The node parses a pasted schema, so it is sent only after a pause in typing.
 const typingMilliseconds = 300;
 
 const begins = [['latest', 'Newest first'], ['earliest', 'Oldest first'], ['offset', 'From offset'],
     ['time', 'From time']];
 const idOf = (record) => `${record.partition}:${record.offset}`;
-
-const bytesOf = (record, name) => record[`${name}Base64`] != null
-    ? bytesOfBase64(record[`${name}Base64`]) : record[name] == null ? null : bytesOfText(record[name]);
-
-function framedValue(record) {
-    const header = record.headers.findLast(({ key }) => key === '__value_schema_id');
-    return { bytes: bytesOf(record, 'value'), header: header && bytesOf(header, 'value') };
-}
 
 export function recordsTab(view, content, topic) {
     const storageKey = `dmq.decoding.${topic}`;
@@ -64,9 +52,11 @@ export function recordsTab(view, content, topic) {
     const tail = h('button', { type: 'button', 'aria-pressed': 'false', onclick: () => toggleTail() }, 'Live tail');
     const stop = () => { state.run += 1; finish(); };
     const save = button('Download', downloadAll, { class: 'end', title: 'Save the listed records as JSON Lines' });
+    const partitionCount = () => partition.options.length - 1;
+    const written = () => { if (!state.isTailing) search(); };
     // Enabled when the partitions are known.
     const write = h('button', { type: 'button', disabled: true, onclick: async () => {
-        if (await produce(topic, partition.options.length - 1) && !state.isTailing) search();
+        if (await produce(topic, partitionCount())) written();
     } }, 'Produce record');
     const [summary, gaps, list, more] = [h('div.bar.middle'), h('div'), h('div'), h('div')];
     content.append(
@@ -259,7 +249,7 @@ export function recordsTab(view, content, topic) {
         if (records.length === 0) {
             return show(list, h('div.sheet', h('p.empty', state.isBusy ? 'Reading …' : state.isTailing
                 ? 'Waiting for new records.' : missing.length > 0 ? 'Nothing found in the other partitions.' : hasFilter()
-                    ? 'No record matches. Text is compared exactly, with upper and lower case.'
+                    ? 'No record matches. Upper and lower case must agree.'
                     : 'There are no records here.')));
         }
         const names = ['Partition : offset', 'Timestamp', 'Key', 'Value', 'Size'];
@@ -292,8 +282,7 @@ export function recordsTab(view, content, topic) {
         const own = needsSchema(shown) && !record.isCut ? pasted.get(record) ?? { json: '…' } : {};
         const json = own.json ?? registeredJSON(record, name, shown);
         if (own.error && !json) return data(own.error, 'span.invalid');
-        const text = json ?? (shown === 'hex' ? null : textOfBytes(content)) ?? compactHex(content);
-        return h('bdi.line.mono', coloured(text.slice(0, 300).replace(/[\n\t]/g, ' ')));
+        return partLine(content, json, shown);
     }
 
     // A search returns only the beginning of a long record.
@@ -309,7 +298,9 @@ export function recordsTab(view, content, topic) {
     async function downloadAll() {
         try {
             const lines = [];
-            for (const record of [...state.records]) lines.push(recordLine(await complete(record)));
+            // An import writes in the order of the file, and the last record of a key must stay its last.
+            const ordered = [...state.records].sort((one, other) => one.partition - other.partition || one.offset - other.offset);
+            for (const record of ordered) lines.push(recordLine(await complete(record), partitionCount()));
             download(`${topic}.jsonl`, lines);
         } catch (error) {
             if (error.name !== 'AbortError') say(`Nothing was saved. ${error.message}`);
@@ -326,7 +317,8 @@ export function recordsTab(view, content, topic) {
         draw();
         try {
             const whole = await complete(record);
-            const opened = await details(whole, decoding, exportButtons(topic, whole));
+            const resend = await resendButton(view, { topic, partitionCount: partitionCount(), record: whole, written });
+            const opened = await details(whole, decoding, [resend, exportButtons(topic, whole, partitionCount())]);
             if (state.opened.has(id)) state.opened.set(id, opened);
         } catch (error) {
             state.opened.set(id, h('div.record', refusal(error)));
@@ -343,120 +335,4 @@ export function recordsTab(view, content, topic) {
         const first = state.records.find((record) => idOf(record) === wanted);
         if (first) toggle(first);
     }).catch((error) => { if (error.name !== 'AbortError') show(list, refusal(error)); });
-}
-
-const compactHex = (content) => hexOfBytes(content.subarray(0, 64)) + (content.length > 64 ? '…' : '');
-
-// What the node has decoded by the record's own schema, unless the user has asked for the bytes.
-const registeredJSON = (record, name, kind) => kind === 'text' || kind === 'hex' ? null : record[`${name}Decoded`]?.json;
-
-// MARK: One record
-
-// Text of any length: the beginning, and the rest when asked for.
-function longBlock(text) {
-    const block = h('pre', { tabindex: 0 }, coloured(text.slice(0, longText)));
-    if (text.length <= longText) return block;
-    const button = h('button', { type: 'button', onclick: () => {
-        show(block, coloured(text));
-        button.remove();
-    } }, `Show all ${count(text.length)} characters`);
-    return [block, button];
-}
-
-const plainBlock = (content) => content === null ? h('p.quiet', 'null') : longBlock(plainText(content));
-
-// The key or the value under a heading. A pasted schema comes first, then the registered one.
-async function part(record, name, title, { kind, schema }) {
-    const [content, named] = [bytesOf(record, name), record[`${name}Decoded`]];
-    if (content === null) return [h('h3', title), plainBlock(content)];
-    const json = registeredJSON(record, name, kind);
-    const registered = () => [h('h3', `${title} · `, schemaLink(named)), longBlock(indented(json))];
-    if (json && !needsSchema(kind)) return registered();
-    try {
-        const { header } = framedValue(record);
-        // Decoding leaves out the fields that a pasted schema lacks.
-        const numbered = kind === 'protobuf' && schema.trim() !== '' && await decode(content, kind, '', header).catch(() => null);
-        return [h('h3', title), longBlock(await decode(content, kind, schema, header)),
-            numbered && h('details', h('summary', 'All fields by number'), longBlock(numbered)),
-            kind === 'auto' && named?.error && h('p.quiet', 'Not decoded: ', data(named.error))];
-    } catch (error) {
-        const warning = h('ul.notes', note('warning', data(error.message), 'Choose another format or schema.'));
-        return json ? [warning, registered()] : [h('h3', title), warning, longBlock(hex(content.subarray(0, 4096)))];
-    }
-}
-
-function exportButtons(topic, record) {
-    const { partition, offset, value, valueBase64, valueDecoded } = record;
-    return h('div.actions',
-        valueDecoded?.json && button('Copy JSON', () => copy(valueDecoded.json)),
-        (value ?? valueBase64) != null && [
-            button(value != null ? 'Copy value' : 'Copy as base64', () => copy(value ?? valueBase64)),
-            button('Download value', () => download(`${topic}-${partition}-${offset}.bin`, [bytesOf(record, 'value')]))],
-        button('Copy record', () => copy(recordLine(record))),
-        button('Copy link', () => copy(new URL(recordPath(topic, partition, offset), location.href).href)));
-}
-
-async function details(record, decoding, actions) {
-    const value = bytesOf(record, 'value');
-    return h('div.record',
-        h('div.title', h('p.quiet', `Partition ${record.partition}, offset ${count(record.offset)}, `,
-            isDate(record.timestamp) && [h('code', new Date(record.timestamp).toISOString()), ', '],
-            `value of ${bytes(value?.length ?? 0)}`), actions),
-        h('div', await part(record, 'key', 'Key', { kind: 'auto' })),
-        record.headers.length > 0 && h('div', h('h3', 'Headers'), table([
-            { name: 'Name', cell: (header) => data(header.key) },
-            { name: 'Value', className: 'bare', cell: (header) => plainBlock(bytesOf(header, 'value')) },
-        ], record.headers, { label: 'Headers' })),
-        h('div.payload', await part(record, 'value', 'Value', decoding)));
-}
-
-// MARK: Writing
-
-// Resolves with true once a record is written.
-export function produce(topic, partitionCount) {
-    return dialog(`Produce a record to ${topic}`, (close) => {
-        const partition = h('select', options([['', 'By key'],
-            ...Array.from({ length: partitionCount }, (_, number) => [number, number])]));
-        const [key, value] = [h('input'), h('textarea', { rows: 6 })];
-        const headers = h('textarea', { rows: 2, placeholder: 'name=value, one in a line' });
-        const isNull = h('input', { type: 'checkbox' });
-        isNull.onchange = () => { value.disabled = isNull.checked; };
-        const submit = async (event) => {
-            event.preventDefault();
-            const record = {
-                key: key.value === '' ? null : key.value, value: isNull.checked ? null : value.value,
-                headers: headers.value.split('\n').filter(Boolean).map((line) => {
-                    const [name, ...rest] = line.split('=');
-                    return { key: name, value: rest.join('=') };
-                }),
-            };
-            const chosen = partition.value !== '' ? Number(partition.value)
-                : record.key === null ? 0 : partitionOfKey(bytesOfText(record.key), partitionCount);
-            const path = api`/api/v1/storage/topics/${topic}/partitions/${chosen}`;
-            const isWritten = await confirm('Produce this record?', {
-                action: 'Produce',
-                preview: async () => {
-                    // Unlike a fetch, this needs no permission to read.
-                    const { partitions } = await get(api`/api/v1/storage/usage/${topic}`);
-                    const end = partitions.find((one) => one.partition === chosen)?.logEndOffset;
-                    if (end == null) return { content: [], obstacle: `Partition ${chosen} is offline.` };
-                    return h('div.record',
-                        h('p', `Appends one record to partition ${chosen} of `, data(topic),
-                            end === 0 ? ', as its first one' : `, after offset ${count(end - 1)}`,
-                            '. All groups that read the topic get it. It cannot be taken back.'),
-                        await details({ ...record, partition: chosen, offset: end,
-                            timestamp: Date.now() }, { kind: 'auto' }));
-                },
-                run: () => post(path, record),
-                done: (answer) => `Written at offset ${count(answer.offset)} of partition ${answer.partition}.`,
-            });
-            if (isWritten) close(true);
-        };
-        return h('form.fields', { onsubmit: submit },
-            field('Key (empty: none)', key), field('Value', value),
-            h('label', h('span', isNull, ' Tombstone: deletes the key in a compacted topic')),
-            field('Headers', headers), field('Partition', partition),
-            h('div.actions', h('button', { type: 'button', onclick: () => close() }, 'Cancel'),
-                h('button.primary', 'Preview')));
-    });
 }

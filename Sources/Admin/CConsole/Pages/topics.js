@@ -8,7 +8,8 @@ import { missingPermission } from './permissions.js';
 import { queuePath } from './queues.js';
 import { button, confirm, data, dialog, field, figures, h, link, note, omissions, options, refusal, show, table, tag, time }
     from './elements.js';
-import { produce, recordsTab } from './records.js';
+import { produce } from './produce.js';
+import { recordsTab } from './records.js';
 import { settingsTable } from './settings.js';
 import { bytes, count, duration, perSecond, plural, rate } from './text.js';
 import { tierSection } from './tiers.js';
