@@ -98,18 +98,26 @@ public struct AvroSchema: ParsedSchema {
         }
     }
 
-    public func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8] {
-        try payload(of: AvroValue(value))
+    public func locatingEncode(_ value: OrderedJSON, message: String?) throws(EncodingFault) -> [UInt8] {
+        try written(AvroValue(value))
     }
 
     /// The payload for a value of a program.
     public func payload(of value: AvroValue) throws(SchemaError) -> [UInt8] {
+        do {
+            return try written(value)
+        } catch {
+            throw error.error
+        }
+    }
+
+    private func written(_ value: AvroValue) throws(EncodingFault) -> [UInt8] {
         // The schema counts as input, because it has the defaults.
         var writer = PayloadWriter(types: types, inputByteCount: value.weight + textByteCount)
         do throws(Refusal) {
             try writer.write(value, as: root, depth: 0)
         } catch {
-            throw error.dataError(in: types[root])
+            throw EncodingFault(error.dataError(in: types[root]), path: error.keys.reversed())
         }
         return writer.bytes
     }

@@ -14,6 +14,8 @@ struct Refusal: Error {
     let isBeyondLimit: Bool
     /// The innermost step comes first.
     private(set) var steps: [Step] = []
+    /// The same way through a JSON value, where the label of a union's branch is a step too.
+    private(set) var keys: [String] = []
 
     init(_ problem: @autoclosure @escaping @Sendable () -> String, isBeyondLimit: Bool = false) {
         self.problem = problem
@@ -27,6 +29,16 @@ struct Refusal: Error {
     func within(_ step: Step) -> Refusal {
         var outer = self
         outer.steps.append(step)
+        switch step {
+        case .field(let key), .key(let key): return outer.under(key)
+        case .item(let index): return outer.under(String(index))
+        }
+    }
+
+    /// Adds a key that the message does not show.
+    func under(_ key: String) -> Refusal {
+        var outer = self
+        outer.keys.append(key)
         return outer
     }
 

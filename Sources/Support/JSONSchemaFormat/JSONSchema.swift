@@ -33,12 +33,17 @@ public struct JSONSchema: ParsedSchema {
         try Self.value(of: payload).write(to: &json)
     }
 
-    public func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8] {
+    public func locatingEncode(_ value: OrderedJSON, message: String?) throws(EncodingFault) -> [UInt8] {
         var json = JSONText()
         value.write(to: &json)
         let payload = json.bytes
-        // Checking the bytes applies the same limits as a broker will.
-        try validate(payload.span.bytes)
+        let validator = Validator(graph, byteCount: payload.count)
+        do {
+            // Checking the bytes applies the same limits as a broker will.
+            try validator.validate(Self.value(of: payload.span.bytes))
+        } catch {
+            throw EncodingFault(error, path: validator.faultPath)
+        }
         return payload
     }
 

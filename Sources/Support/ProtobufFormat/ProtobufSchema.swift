@@ -65,12 +65,18 @@ public struct ProtobufSchema: ParsedSchema {
         }
     }
 
-    public func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8] {
-        let (type, selector) = try indexes.find(message)
+    public func locatingEncode(_ value: OrderedJSON, message: String?) throws(EncodingFault) -> [UInt8] {
+        let (type, selector): (Int, [UInt8])
+        do {
+            (type, selector) = try indexes.find(message)
+        } catch {
+            throw EncodingFault(error)
+        }
         do {
             return try selector + RecordEncoder(pool: pool).encoded(value, message: type)
         } catch {
-            throw error.within(pool.messages[type].localName).schemaError
+            throw EncodingFault(
+                error.within(pool.messages[type].localName).schemaError, path: error.keys.reversed())
         }
     }
 }

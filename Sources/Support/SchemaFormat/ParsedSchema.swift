@@ -34,13 +34,22 @@ public protocol ParsedSchema: Sendable {
 
     /// The payload for a value in the form that `decode` writes.
     /// - Parameter message: as for `selector`.
-    func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8]
+    func locatingEncode(_ value: OrderedJSON, message: String?) throws(EncodingFault) -> [UInt8]
 }
 
 extension ParsedSchema {
     public func checkAsNew() throws(SchemaError) {}
 
     public func selector(ofMessage name: String?) throws(SchemaError) -> [UInt8] { [] }
+
+    /// Like `locatingEncode`, for callers that only show the message.
+    public func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8] {
+        do {
+            return try locatingEncode(value, message: message)
+        } catch {
+            throw error.error
+        }
+    }
 }
 
 /// A schema that another one uses.

@@ -45,13 +45,22 @@ extension ParsedSchema {
 
     /// Encodes the text of a JSON value.
     public func payload(of json: [UInt8], message: String?) throws(SchemaError) -> [UInt8] {
+        do {
+            return try locatingPayload(of: json, message: message)
+        } catch {
+            throw error.error
+        }
+    }
+
+    /// Encodes the text of a JSON value, or says which of its fields is wrong.
+    public func locatingPayload(of json: [UInt8], message: String?) throws(EncodingFault) -> [UInt8] {
         let value: OrderedJSON
         do throws(JSONError) {
             // A union or a repeated field adds a level to each level of a record.
             value = try OrderedJSON.parse(json, maximumDepth: 2 * SchemaLimits.depth)
         } catch {
-            throw .invalidData("the value is not JSON: \(error)")
+            throw EncodingFault(.invalidData("the value is not JSON: \(error)"))
         }
-        return try encode(value, message: message)
+        return try locatingEncode(value, message: message)
     }
 }

@@ -6,6 +6,8 @@ struct BranchSearch {
         let value: AvroValue
         /// Whether the value looks like one of this branch, so that its refusal is worth showing.
         var isLikely = true
+        /// The keys that were around the value.
+        var labels: [String] = []
     }
 
     let union: AvroType
@@ -16,7 +18,7 @@ struct BranchSearch {
         guard case .object(let entries) = value, entries.count == 1,
             let branch = union.indexes[entries[0].key]
         else { return nil }
-        return Candidate(branch: branch, value: entries[0].value)
+        return Candidate(branch: branch, value: entries[0].value, labels: [entries[0].key])
     }
 
     /// The branch that a label names without the namespace, and in any case of letters. This is how Swift
@@ -26,9 +28,9 @@ struct BranchSearch {
         let matching = union.parts.indices.filter { isCalled(entries[0].key, types[union.parts[$0]]) }
         guard matching.count == 1 else { return nil }
         if case .object(let inner) = entries[0].value, inner.count == 1, inner[0].key == "_0" {
-            return Candidate(branch: matching[0], value: inner[0].value)
+            return Candidate(branch: matching[0], value: inner[0].value, labels: [entries[0].key, "_0"])
         }
-        return Candidate(branch: matching[0], value: entries[0].value)
+        return Candidate(branch: matching[0], value: entries[0].value, labels: [entries[0].key])
     }
 
     /// The branches for a value without a label.

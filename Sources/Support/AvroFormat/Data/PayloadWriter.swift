@@ -76,7 +76,8 @@ struct PayloadWriter {
             } else if !isInDefault {
                 throw Refusal(
                     "the \(record.title) has no field \(quotedText(key))"
-                        + spellingHint(for: key, among: record.fields.map(\.name)))
+                        + spellingHint(for: key, among: record.fields.map(\.name))
+                ).under(key)
             }
         }
         for (field, value) in zip(record.fields, values) {
@@ -135,6 +136,7 @@ struct PayloadWriter {
                 try write(candidate.value, as: union.parts[candidate.branch], depth: depth)
                 return true
             } catch {
+                let error = candidate.labels.reversed().reduce(error) { $0.under($1) }
                 if error.isBeyondLimit { throw error }
                 bytes.removeLast(bytes.count - start)
                 let isCloser = error.steps.count + (isLabelled ? 1 : 0) > closest?.steps.count ?? -1

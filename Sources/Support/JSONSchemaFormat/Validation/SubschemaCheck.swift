@@ -24,8 +24,10 @@ struct SubschemaCheck {
         return try check(value, logic)
     }
 
-    private func refuse(_ keyword: String, _ predicate: @autoclosure () -> String) -> Bool {
-        validator.refuse(by: node.place[keyword], predicate())
+    private func refuse(_ keyword: String, member: String? = nil, _ predicate: @autoclosure () -> String)
+        -> Bool
+    {
+        validator.refuse(by: node.place[keyword], member: member, predicate())
     }
 
     private func checkType(of value: OrderedJSON) throws(SchemaError) -> Bool {
@@ -119,7 +121,8 @@ struct SubschemaCheck {
         if keywords.isUnique && items.count > 1 {
             var seen = ValueSet()
             for (index, item) in items.enumerated() where try !seen.insert(item, budget: budget) {
-                return refuse("uniqueItems", "repeats an earlier item at index \(index)")
+                return refuse(
+                    "uniqueItems", member: String(index), "repeats an earlier item at index \(index)")
             }
         }
         guard let wanted = keywords.contains else { return true }
@@ -146,14 +149,15 @@ struct SubschemaCheck {
         }
         guard check(fields.count, of: "properties", keywords.count, "Properties") else { return false }
         for name in keywords.required where try !has(name) {
-            return refuse("required", "lacks the property \(quotedText(name))")
+            return refuse("required", member: name, "lacks the property \(quotedText(name))")
         }
         for index in fields.indices where try !checkProperty(fields[index], at: index, keywords) {
             return false
         }
         for (name, required, place) in keywords.dependentNames where try has(name) {
             for other in required where try !has(other) {
-                return validator.refuse(by: place, "has \(quotedText(name)), but lacks \(quotedText(other))")
+                return validator.refuse(
+                    by: place, member: other, "has \(quotedText(name)), but lacks \(quotedText(other))")
             }
         }
         for (name, id) in keywords.dependentSchemas where try has(name) {
@@ -172,7 +176,8 @@ struct SubschemaCheck {
         }
         try budget.spend(reading: field.key)
         if let id = keywords.propertyNames, try !validator.matchesAside(.text(field.key), id) {
-            return refuse("propertyNames", "may not have a property named \(quotedText(field.key))")
+            return refuse(
+                "propertyNames", member: field.key, "may not have a property named \(quotedText(field.key))")
         }
         if let id = keywords.properties[field.key], try !fits(id) { return false }
         for (pattern, id) in keywords.patterns where try pattern.occurs(in: field.key, budget: budget) {

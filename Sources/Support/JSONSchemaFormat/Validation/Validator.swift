@@ -16,6 +16,10 @@ final class Validator {
     private var problem = ""
     /// The keys that lead to the violation, the innermost first.
     private var path: [String] = []
+    /// The property that the violation is about, if the message speaks of the object around it.
+    private var member: String?
+
+    var faultPath: [String] { path.reversed() + (member.map { [$0] } ?? []) }
 
     init(_ graph: SchemaGraph, byteCount: Int) {
         self.graph = graph
@@ -31,8 +35,10 @@ final class Validator {
     }
 
     /// Notes a violation, and returns false.
-    func refuse(by keyword: @autoclosure () -> Place, _ predicate: @autoclosure () -> String) -> Bool {
-        if explains { problem = "\(predicate()) (schema: \(keyword()))" }
+    func refuse(
+        by keyword: @autoclosure () -> Place, member: String? = nil, _ predicate: @autoclosure () -> String
+    ) -> Bool {
+        if explains { (problem, self.member) = ("\(predicate()) (schema: \(keyword()))", member) }
         return false
     }
 
@@ -66,10 +72,11 @@ final class Validator {
     ) throws(SchemaError) -> Bool {
         let wasTracking = tracksEvaluation
         tracksEvaluation = false
-        let fits = try check(member, against: id)
+        var fits = false
+        defer { if !fits && explains { path.append(key ?? String(index)) } }
+        fits = try check(member, against: id)
         tracksEvaluation = wasTracking
         if fits && tracksEvaluation { evaluated.append(index) }
-        if !fits && explains { path.append(key ?? String(index)) }
         return fits
     }
 

@@ -1,4 +1,5 @@
 internal import Base
+internal import SchemaFormat
 
 /// A JSON pointer for messages. Places share their beginnings, so long keys are not copied.
 final class Place: Sendable, CustomStringConvertible {
@@ -18,7 +19,6 @@ final class Place: Sendable, CustomStringConvertible {
     var description: String {
         let shown = quotedText(key).unicodeScalars.dropFirst().dropLast()
         guard let parent else { return String(shown) + "#" }
-        let escaped: [String] = shown.map { $0 == "~" ? "~0" : $0 == "/" ? "~1" : String($0) }
-        return "\(parent)/\(escaped.joined())"
+        return "\(parent)/\(EncodingFault.escaped(String(shown)))"
     }
 }

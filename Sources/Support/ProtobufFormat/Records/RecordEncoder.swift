@@ -34,6 +34,17 @@ struct RecordEncoder {
         return writer.bytes
     }
 
+    /// Notes the key or index of a member, if its encoding fails.
+    private func under(
+        _ key: some CustomStringConvertible, _ content: @autoclosure () throws(RecordError) -> [UInt8]
+    ) throws(RecordError) -> [UInt8] {
+        do {
+            return try content()
+        } catch {
+            throw error.under(key.description)
+        }
+    }
+
     /// The index of the field of `google.protobuf.Value` that holds a value.
     private static func kindIndex(of value: OrderedJSON) -> Int {
         switch value {
@@ -49,34 +60,36 @@ struct RecordEncoder {
     private func write(
         _ members: OrderedFields, of type: MessageType, depth: Int, to writer: inout WireWriter
     ) throws(RecordError) {
-        var values: [Int: OrderedJSON] = [:]
+        var values: [Int: (key: String, value: OrderedJSON)] = [:]
         var chosen: [Int: String] = [:]
         var requiredCount = 0
         for (name, value) in members {
             guard let index = type.indexes[name] else {
-                throw RecordError("there is no field \(quotedText(name))")
+                throw RecordError("there is no field \(quotedText(name))").under(name)
             }
             let field = type.fields[index]
             if value.isNull, !holdsNull(field) { continue }
-            guard values.updateValue(value, forKey: index) == nil else {
-                throw RecordError("the field \(quotedText(field.name)) is given in both spellings")
+            guard values.updateValue((name, value), forKey: index) == nil else {
+                throw RecordError("the field \(quotedText(field.name)) is given in both spellings").under(
+                    name)
             }
             if let oneof = field.oneof, let other = chosen.updateValue(name, forKey: oneof) {
-                throw RecordError("\(quotedText(other)) and \(quotedText(name)) are in the same oneof")
+                throw RecordError("\(quotedText(other)) and \(quotedText(name)) are in the same oneof").under(
+                    name)
             }
             if field.label == .required { requiredCount += 1 }
         }
         if requiredCount < type.requiredCount {
             for (index, field) in type.fields.enumerated()
             where field.label == .required && values[index] == nil {
-                throw RecordError(missing: field)
+                throw RecordError(missing: field).under(field.name)
             }
         }
-        for (index, value) in values.sorted(by: { $0.key < $1.key }) {
+        for (index, (key, value)) in values.sorted(by: { $0.key < $1.key }) {
             do {
                 try write(value, as: type.fields[index], depth: depth, to: &writer)
             } catch {
-                throw error.within(type.fields[index].name)
+                throw error.within(type.fields[index].name).under(key)
             }
         }
     }
@@ -97,13 +110,14 @@ struct RecordEncoder {
         if let entry = pool.mapEntry(field.type) {
             guard let members = value.fields else { throw RecordError(expected: "an object", found: value) }
             for member in members {
-                writer.write(field.number, bytes: try encoded(member, as: entry, depth: depth + 1))
+                let content = try under(member.key, try encoded(member, as: entry, depth: depth + 1))
+                writer.write(field.number, bytes: content)
             }
         } else if field.isRepeated {
             guard let items = value.array else { throw RecordError(expected: "an array", found: value) }
             var packed: [UInt8] = []
-            for item in items {
-                let content = try encoded(item, as: field.type, depth: depth)
+            for (index, item) in items.enumerated() {
+                let content = try under(index, try encoded(item, as: field.type, depth: depth))
                 if field.isPacked {
                     packed += content
                 } else {
@@ -162,7 +176,7 @@ struct RecordEncoder {
     {
         if members.isEmpty { return }
         guard let url = members["@type"]?.text else {
-            throw RecordError("an Any needs a URL as its \"@type\"")
+            throw RecordError("an Any needs a URL as its \"@type\"").under("@type")
         }
         let onlyValue = members.count == 2 ? members["value"] : nil
         let content: [UInt8]
@@ -171,10 +185,12 @@ struct RecordEncoder {
             var others = OrderedFields()
             for (name, value) in members where name != "@type" { others.add(value, named: name) }
             content = try encoded(.object(others), message: type, depth: depth + 1)
-        case (let type?, let value?): content = try encoded(value, message: type, depth: depth + 1)
+        case (let type?, let value?):
+            content = try under("value", try encoded(value, message: type, depth: depth + 1))
         case (.some, nil): throw RecordError("an Any of \(quotedText(url)) needs \"value\" as its only field")
-        case (nil, let value?): content = try ScalarJSON.encoded(value, as: .bytes)
-        case (nil, nil): throw RecordError("the type \(quotedText(url)) is neither defined nor imported")
+        case (nil, let value?): content = try under("value", try ScalarJSON.encoded(value, as: .bytes))
+        case (nil, nil):
+            throw RecordError("the type \(quotedText(url)) is neither defined nor imported").under("@type")
         }
         if !url.isEmpty { writer.write(1, text: url) }
         if !content.isEmpty { writer.write(2, bytes: content) }

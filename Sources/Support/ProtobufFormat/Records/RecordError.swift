@@ -8,6 +8,8 @@ struct RecordError: Error, CustomStringConvertible {
     private let isBeyondLimit: Bool
     /// The names of the fields around the fault, the innermost first.
     private var path: [String] = []
+    /// The same way through a JSON value, with its indexes and its spelling of the names.
+    private(set) var keys: [String] = []
 
     init(_ reason: String, isBeyondLimit: Bool = false) {
         self.reason = reason
@@ -35,6 +37,12 @@ struct RecordError: Error, CustomStringConvertible {
     func within(_ name: String) -> RecordError {
         var error = self
         error.path.append(name)
+        return error
+    }
+
+    func under(_ key: String) -> RecordError {
+        var error = self
+        error.keys.append(key)
         return error
     }
 
