@@ -68,7 +68,7 @@ func tests(
 
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-    "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas",
+    "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas", "RecordForm",
     "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror", "Replication",
 ]
@@ -242,6 +242,9 @@ let layers: [[Target]] = [
             ]),
         .target(name: "CConsole", exclude: ["Pages"]),
         library(
+            "RecordForm",
+            ["Base", "Names", "RecordFormat", "SchemaFormat", "Schemas", "Security", "TextFormats"]),
+        library(
             "AdminViews",
             [
                 "Base", "ClusterMetadata", "ClusterRules", "DMQClient", "KafkaProtocol", "Mirror", "Names",
@@ -252,8 +255,8 @@ let layers: [[Target]] = [
             [
                 "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
                 "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names",
-                "ObjectStore", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO",
-                "TextFormats",
+                "ObjectStore", "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security",
+                "Settings", "SystemIO", "TextFormats",
             ]),
         library(
             "KafkaTools",
@@ -265,9 +268,8 @@ let layers: [[Target]] = [
             "AdminHTTP",
             [
                 "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
-                "Mirror", "Names", "Queues", "RecordFormat", "SchemaFormat", "Schemas", "Security",
-                "Settings", "SystemIO",
-                "TextFormats", "Transport",
+                "Mirror", "Names", "Queues", "RecordForm", "RecordFormat", "SchemaFormat", "Schemas",
+                "Security", "Settings", "SystemIO", "TextFormats", "Transport",
             ])),
 
     // The executables.

@@ -126,6 +126,9 @@ let moduleRules: [ModuleRule] = [
             "ClusterRules", "Balancing", "Mirror", "Queues", "SchemaFormat", "Schemas",
         ], system: ["Synchronization"]),
     ModuleRule(
+        "RecordForm", level: 5,
+        ["Base", "Names", "RecordFormat", "SchemaFormat", "Schemas", "Security", "TextFormats"]),
+    ModuleRule(
         "AdminViews", level: 5,
         [
             "Base", "ClusterMetadata", "ClusterRules", "DMQClient", "KafkaProtocol", "Mirror", "Names",
@@ -136,15 +139,15 @@ let moduleRules: [ModuleRule] = [
         [
             "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
             "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names", "ObjectStore",
-            "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO", "TextFormats",
+            "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO",
+            "TextFormats",
         ]),
     ModuleRule(
         "AdminHTTP", level: 6,
         [
             "AdminViews", "Base", "CConsole", "CMicrohttpd", "ClusterRules", "DMQClient", "KafkaProtocol",
-            "Mirror", "Names", "Queues", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings",
-            "SystemIO", "TextFormats",
-            "Transport",
+            "Mirror", "Names", "Queues", "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security",
+            "Settings", "SystemIO", "TextFormats", "Transport",
         ], system: ["Synchronization"]),
     ModuleRule(
         "KafkaTools", level: 8,
@@ -301,7 +304,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
-            "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas",
+            "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas", "RecordForm",
             "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
             "Replication",

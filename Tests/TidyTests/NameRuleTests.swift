@@ -20,7 +20,7 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
 private let modulesWithNames = [
     "Security", "ClusterMetadata", "Coordinators", "RaftController", "Broker", "AdminHTTP", "DMQClient",
     "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror", "AdminViews",
-    "AdminCommands", "KafkaTools",
+    "AdminCommands", "KafkaTools", "RecordForm",
 ]
 
 /// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.

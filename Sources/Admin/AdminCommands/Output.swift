@@ -38,7 +38,16 @@ public final class Output {
     public func json(_ body: (inout JSONText) -> Void) throws {
         var json = JSONText()
         json.object(body)
-        try line(json.text)
+        try line(json)
+    }
+
+    func line(_ json: JSONText) throws {
+        // Printable ASCII needs no escapes. A loop without an exit can compare many bytes at once.
+        var highest: UInt8 = 0
+        for byte in json.bytes { highest = max(highest, byte &- 0x20) }
+        guard highest < 0x7F - 0x20 else { return try line(json.text) }
+        try write(json.bytes)
+        try write([0x0A])
     }
 }
 
@@ -50,23 +59,5 @@ extension TextTable {
             lines[0] = "\u{1B}[1m\(title)\u{1B}[0m"
         }
         return lines.joined(separator: "\n") + "\n"
-    }
-}
-
-/// Bytes of a record as JSON: text if they are UTF-8, otherwise hexadecimal digits under another name.
-extension JSONText {
-    mutating func bytesField(_ name: String, _ bytes: [UInt8]?) {
-        guard let bytes else { return nullField(name) }
-        if let text = String(validating: bytes, as: UTF8.self) {
-            field(name, text)
-        } else {
-            field(name + "Hex", Self.hexadecimal(bytes))
-        }
-    }
-
-    static func hexadecimal(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(
-            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
     }
 }

@@ -29,15 +29,13 @@ struct BodyReader {
 
     static let reference = "GET /api/v1/openapi.json describes what is expected."
 
-    /// Enough for the documents that records carry.
     private static let maximumDepth = 64
     /// The longest string in Kafka's protocol.
     private static let nameByteCount = Int(Int16.max)
 
-    /// - Parameter verbatim: see `JSONValue.parse`.
-    static func parse(_ body: [UInt8], verbatim: [[String]] = []) throws(RequestRefusal) -> JSONValue {
+    static func parse(_ body: [UInt8]) throws(RequestRefusal) -> JSONValue {
         do throws(JSONError) {
-            return try JSONValue.parse(body, maximumDepth: maximumDepth, verbatim: verbatim)
+            return try JSONValue.parse(body, maximumDepth: maximumDepth)
         } catch {
             if error.exceededDepth != nil {
                 throw .badRequest("The body has \(error).", hint: "Send a deeper document as a string.")

@@ -1,11 +1,10 @@
-internal import KafkaProtocol
+internal import RecordForm
 internal import RecordFormat
 internal import SchemaFormat
 internal import Schemas
-internal import TextFormats
 
-/// Decodes the records of one request. It fetches their schemas as the caller, so that ACLs apply, and keeps
-/// none for other requests.
+/// Decodes the records of one request, within limits. A failure of the registry does not fail the request,
+/// whose records are of use also as bytes.
 final class CallDecoder {
     static let parameter = Parameter.query(
         "decode", .choice(["true", "false"]), standard: "false",
@@ -16,31 +15,35 @@ final class CallDecoder {
     /// For fetched schemas and decoded text together.
     private static let byteLimit = 16 << 20
     private static let nanosecondLimit: UInt64 = 2_000_000_000
-    /// The registry itself waits much longer for a leader, and people browse records also during an outage.
-    private static let answerMilliseconds: Int64 = 3_000
 
     private let call: Call
-    private var decoder = RecordDecoder()
-    private var lookUpCount = 0
+    private let topic: String
+    private let registry: CallRegistry
     private var byteCount = 0
     private var nanoseconds: UInt64 = 0
-    /// The wait for a registry that has failed. If limits counted it, each page would end after one record.
-    private(set) var futileNanoseconds: UInt64 = 0
-    private var hasRegistryFailed = false
-    /// Why a schema that may exist could not be fetched.
-    private(set) var problem: String?
+
+    init(topic: String, _ call: Call) {
+        self.call = call
+        self.topic = topic
+        registry = CallRegistry(call)
+    }
 
     /// Nil unless the request asks for decoding.
-    init?(_ call: Call) {
+    convenience init?(_ call: Call) {
         guard call.text(Self.parameter.name) == "true" else { return nil }
-        self.call = call
+        self.init(topic: call.text("topic"), call)
     }
+
+    /// The wait for a registry that has failed. If limits counted it, each page would end after one record.
+    var futileNanoseconds: UInt64 { registry.futileNanoseconds }
+    /// Why a schema that may exist could not be fetched.
+    var problem: String? { registry.problem }
 
     /// Whether the request should decode no further record. It is asked between records, so that each
     /// request gets ahead.
     var isExhausted: Bool {
-        lookUpCount >= Self.lookUpLimit || byteCount >= Self.byteLimit
-            || nanoseconds - futileNanoseconds >= Self.nanosecondLimit
+        registry.lookUpCount >= Self.lookUpLimit || byteCount + registry.byteCount >= Self.byteLimit
+            || nanoseconds >= Self.nanosecondLimit + futileNanoseconds
     }
 
     private var now: UInt64 { call.server.timeSource.monotonicNanoseconds() }
@@ -52,60 +55,36 @@ final class CallDecoder {
     /// The parts that name a schema. They have errors once the decoder is exhausted.
     func decode(_ record: Record) -> [DecodedPart] {
         guard isExhausted else { return RecordPart.allCases.compactMap { decode($0, of: record) } }
-        let error = SchemaError.beyondLimit("this request has decoded all that it may; use a lower limit")
+        let fault = RecordFault("this request has decoded all that it may; use a lower limit")
         return RecordPart.allCases.compactMap { part in
-            FramedPayload(part, of: record).map {
-                DecodedPart(part: part, id: $0.id, content: .failure(error))
-            }
+            FramedPayload(part, of: record).map { DecodedPart(part: part, id: $0.id, failure: fault) }
         }
     }
 
     /// Nil if the part names no schema.
     func decode(_ part: RecordPart, of record: Record) -> DecodedPart? {
-        guard let framed = FramedPayload(part, of: record) else { return nil }
+        let decoded = timed { () throws(RecordFault) in
+            try DecodedPart(part, of: record, topic: topic, decodes: true, registry.catalog)
+        }
+        byteCount += decoded?.text?.count ?? 0
+        return decoded
+    }
+
+    /// Nil if the schema has not been looked up.
+    func knownSchema(_ id: SchemaID) -> Result<any ParsedSchema, SchemaError>? {
+        registry.catalog.knownSchema(id)
+    }
+
+    /// Only the JSON, for a comparison; nil if there is none.
+    func text(of framed: FramedPayload) -> [UInt8]? {
+        let text = timed { () throws(RecordFault) in try DecodedPart.text(of: framed, registry.catalog) }
+        byteCount += text?.count ?? 0
+        return text
+    }
+
+    private func timed<Value>(_ body: () throws(RecordFault) -> Value?) -> Value? {
         let began = now
         defer { nanoseconds += now - began }
-        if !decoder.knows(framed.id) {
-            let fetched = Result { () throws(SchemaError) -> FetchedSchema in try fetch(framed.id) }
-            decoder.learn(framed.id, fetched)
-            if hasRegistryFailed { futileNanoseconds += now - began }
-        }
-        do throws(SchemaError) {
-            let text = Array(try decoder.json(of: framed).utf8)
-            byteCount += text.count
-            return DecodedPart(part: part, id: framed.id, content: .success(text))
-        } catch {
-            return DecodedPart(part: part, id: framed.id, content: .failure(error))
-        }
-    }
-
-    /// A failure of the registry does not fail the request, whose records are of use also as bytes.
-    private func fetch(_ id: SchemaID) throws(SchemaError) -> FetchedSchema {
-        if hasRegistryFailed, let problem { throw .invalidSchema(problem) }
-        lookUpCount += 1
-        var request = SchemaRegistryRequest(method: "GET", path: id.path)
-        request.parameters = [.init(name: FetchedSchema.parameter.name, value: FetchedSchema.parameter.value)]
-        let response: SchemaRegistryResponse
-        do throws(RequestRefusal) {
-            response = try call.server.nodeConnection(of: call.connection)
-                .begin(request, version: 0, milliseconds: Self.answerMilliseconds).waitHere().0
-            try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "the cluster")
-        } catch {
-            hasRegistryFailed = true
-            throw noteProblem(error.status < 500 ? error.message : "The schema registry does not respond.")
-        }
-        hasRegistryFailed = response.status >= 500
-        byteCount += response.body.count
-        if response.status == 404 { throw .invalidData("schema \(id) is not registered") }
-        let body = try? OrderedJSON.parse(response.body, maximumDepth: 2 * SchemaLimits.depth)
-        guard response.status == 200, let body else {
-            throw noteProblem(body?["message"]?.text ?? "The registry's response cannot be read.")
-        }
-        return try FetchedSchema(body)
-    }
-
-    private func noteProblem(_ message: String) -> SchemaError {
-        problem = message
-        return .invalidSchema(message)
+        return try? registry.answering(body)
     }
 }

@@ -1,38 +1,89 @@
-internal import Base
+internal import RecordForm
 internal import RecordFormat
 internal import TextFormats
 
-/// Records as JSON. Keys, values and the values of headers are bytes: text where they are UTF-8, else base64
-/// in a field of its own.
+/// Records in responses, and their form in the OpenAPI document.
 enum RecordJSON {
-    static let fields: [SchemaField] =
-        [SchemaField("offset", .count), SchemaField("timestamp", .integer, "milliseconds since 1970")]
-        + bytes("key") + bytes("value") + [SchemaField("headers", .list(.named("Header")))]
-        + DecodedPart.fields
+    static let fields: [SchemaField] = [SchemaField("offset", .count)] + contentFields
+
+    private static let contentFields: [SchemaField] =
+        [
+            SchemaField("timestamp", .integer, "milliseconds since 1970"),
+            SchemaField("headers", .list(.named("Header"))),
+        ]
+        + ["key", "value"].flatMap { (name: String) -> [SchemaField] in bytes(name) + schemaFields(name) }
 
     static let schemas: [(String, Schema)] = [
         ("Record", .object(fields)),
-        ("Decoded", DecodedPart.schema),
-        ("Header", .object([SchemaField("key", .text)] + bytes("value"))),
+        ("PlannedRecord", .object([SchemaField("partition", .orNull(.count), "null: any")] + contentFields)),
         (
-            "NewRecord",
-            .object(
-                newBytes("key") + newBytes("value") + [
-                    SchemaField(
-                        "headers", .oneOf([.map(.orNull(.text)), .list(.named("Header"))]), isOptional: true),
-                    SchemaField(
-                        "timestamp", .count, isOptional: true, "milliseconds since 1970; else now"),
-                ])
+            "Decoded",
+            .object([
+                optional("schemaId", .integer), optional("schemaGuid", .text, "in place of the ID"),
+                optional("json", .text, "the text of a JSON value"),
+                optional("error", .text, "why there is no JSON"),
+            ])
         ),
+        (
+            "RecordSchema",
+            .object([
+                optional("guid", .text, "identifies the schema in any registry"),
+                optional("fingerprint", .text, "a hash that also covers the texts of its references"),
+                optional("message", .text, "of Protobuf; else the first"),
+                optional("subject", .text, "to encode with; else that of the topic"),
+                optional("version", .oneOf([.count, .choice(["latest"])])),
+                optional("id", .count, "in place of a subject"),
+            ])
+        ),
+        ("Header", .object(headerFields)),
+        ("NewRecord", .object(newFields)),
         ("NewRecords", .object([SchemaField("records", .list(.named("NewRecord")))])),
     ]
 
-    private static func newBytes(_ name: String) -> [SchemaField] { bytes(name, .oneOf([.text, .document])) }
+    private static let headerFields: [SchemaField] =
+        [
+            SchemaField("key", .text), optional("keyBase64", .text, "the bytes of a key that is not UTF-8"),
+            optional("keyHex", .text, printed), optional("valueHex", .text, printed),
+        ] + bytes("value")
+
+    private static let printed = "as dmq consume prints it"
+
+    private static var newFields: [SchemaField] {
+        let any = Schema.oneOf([.text, .document, .number, .boolean])
+        var fields = [
+            optional("headers", .oneOf([.map(.orNull(.text)), .list(.named("Header"))])),
+            optional("timestamp", .integer, "milliseconds since 1970; else now"),
+            optional("partition", .orNull(.count), "unless the path has one; else by the key"),
+            optional("isCut", .boolean, "true is refused"),
+        ]
+        for name in ["key", "value"] {
+            fields += bytes(name, any) + schemaFields(name)
+            fields.append(optional("\(name)Json", any, "to be encoded; a string is the text of the JSON"))
+            fields += ["Hex", "SchemaGuid", "Error"].map { optional(name + $0, .text, printed) }
+            fields.append(optional("\(name)SchemaId", .count, printed))
+        }
+        for name in ["offset", "partitionCount", "deliveryCount", "keySize", "valueSize"] {
+            fields.append(optional(name, .orNull(.count), "as it was read"))
+        }
+        return fields
+            + ["topic", "timestampType", "reason", "receipt"].map { optional($0, .orNull(.text), "ignored") }
+    }
+
+    private static func optional(_ name: String, _ schema: Schema, _ meaning: String? = nil) -> SchemaField {
+        SchemaField(name, schema, isOptional: true, meaning)
+    }
 
     private static func bytes(_ name: String, _ schema: Schema = .text) -> [SchemaField] {
         [
-            SchemaField(name, .orNull(schema), isOptional: true, "as text; null or nothing: none"),
-            SchemaField("\(name)Base64", .text, isOptional: true, "in place of the text, bytes in base64"),
+            optional(name, .orNull(schema), "as text; null or nothing: none"),
+            optional("\(name)Base64", .text, "in place of the text, bytes in base64"),
+        ]
+    }
+
+    private static func schemaFields(_ name: String) -> [SchemaField] {
+        [
+            optional("\(name)Decoded", .named("Decoded"), "with decode=true, if the \(name) names a schema"),
+            optional("\(name)Schema", .named("RecordSchema")),
         ]
     }
 
@@ -41,26 +92,16 @@ enum RecordJSON {
     static func write(_ record: Record, decoded: [DecodedPart], asBase64: Bool, _ json: inout JSONText) {
         json.field("offset", record.offset.rawValue)
         json.field("timestamp", record.timestamp.rawValue)
-        write("key", record.key, asBase64, &json)
-        write("value", record.value, asBase64, &json)
-        for part in decoded { part.write(&json) }
-        json.array("headers") { json in
-            for header in record.headers {
-                json.object { json in
-                    json.field("key", header.name)
-                    write("value", header.value, asBase64, &json)
-                }
-            }
-        }
+        (asBase64 ? RecordWriter.restBase64 : .rest).write(record, decoded, to: &json)
     }
 
-    private static func write(_ name: String, _ bytes: [UInt8]?, _ asBase64: Bool, _ json: inout JSONText) {
-        guard let bytes else { return json.nullField(name) }
-        if !asBase64, let text = String(validating: bytes, as: UTF8.self) {
-            json.field(name, text)
-        } else {
-            json.field("\(name)Base64", Base64.text(bytes))
-        }
+    /// Writes a record as it would be appended.
+    static func writePlanned(
+        _ record: Record, _ partition: Int32?, _ decoder: CallDecoder, _ json: inout JSONText
+    ) {
+        json.field("partition", partition)
+        json.field("timestamp", record.timestamp.rawValue)
+        RecordWriter.rest.write(record, decoder.decode(record), to: &json)
     }
 
     // MARK: Previews
@@ -85,9 +126,13 @@ enum RecordJSON {
             var short = whole
             short.key = cut(whole.key, byteCount)
             short.value = cut(whole.value, byteCount)
-            short.headers = whole.headers.map { RecordHeader($0.name, cut($0.value, byteCount)) }
+            short.headers = whole.headers.map { RecordHeader(key: $0.key, value: cut($0.value, byteCount)) }
             record = short
-            self.decoded = decoded.map { $0.cut(to: byteCount) }
+            self.decoded = decoded.map { whole in
+                var part = whole
+                part.content = whole.content?.map { ReadableBytes.cut($0, to: byteCount) }
+                return part
+            }
             keySize = whole.key?.count
             valueSize = whole.value?.count
             isCut = short != whole || decoded.contains { ($0.text?.count ?? 0) > byteCount }
@@ -101,85 +146,7 @@ enum RecordJSON {
         }
     }
 
-    /// Cuts bytes to a length; text between two characters.
     static func cut(_ bytes: [UInt8]?, _ byteCount: Int) -> [UInt8]? {
-        guard let bytes, bytes.count > byteCount else { return bytes }
-        var end = byteCount
-        if String(validating: bytes, as: UTF8.self) != nil {
-            // The following bytes of a character begin with the bits 10.
-            while end > 0 && bytes[end] & 0xC0 == 0x80 { end -= 1 }
-        }
-        return Array(bytes.prefix(end))
-    }
-
-    // MARK: Reading
-
-    /// Where an object or array stands for its own text.
-    private static let documentPaths = [["key"], ["value"], ["records", "key"], ["records", "value"]]
-
-    /// The records of a body: one, or an object with a list of them.
-    /// - Parameter now: the time of records that have none.
-    static func records(_ body: [UInt8], now: Int64) throws(RequestRefusal) -> [Record] {
-        let value = try BodyReader.parse(body, verbatim: documentPaths)
-        guard case .object(let fields) = value, fields["records"] != nil else {
-            return [try record(value, at: "the body", now: now)]
-        }
-        let whole = try BodyReader(value, at: "the body", fields: ["records"])
-        guard case .array(let items)? = whole.valueIfGiven("records") else {
-            throw whole.wrong("records", "is not a list")
-        }
-        if items.isEmpty { throw whole.wrong("records", "is empty") }
-        var result: [Record] = []
-        for (number, item) in items.enumerated() {
-            result.append(try record(item, at: "records[\(number)]", now: now))
-        }
-        return result
-    }
-
-    private static func record(
-        _ value: JSONValue, at place: String, now: Int64
-    ) throws(RequestRefusal) -> Record {
-        let fields = try BodyReader(
-            value, at: place, fields: ["key", "keyBase64", "value", "valueBase64", "headers", "timestamp"])
-        return Record(
-            offset: .zero,
-            timestamp: Timestamp(
-                try fields.integerIfGiven("timestamp", 0...Int64.max, .time, now: now) ?? now),
-            key: try bytes("key", fields), value: try bytes("value", fields),
-            headers: try headers(fields, place))
-    }
-
-    private static func bytes(_ name: String, _ fields: BodyReader) throws(RequestRefusal) -> [UInt8]? {
-        guard let encoded = try fields.textIfGiven("\(name)Base64") else {
-            return try fields.textIfGiven(name).map { Array($0.utf8) }
-        }
-        if fields.valueIfGiven(name) != nil { throw fields.wrong(name, "is there beside \(name)Base64") }
-        guard let bytes = Base64.bytes(encoded) else { throw fields.wrong("\(name)Base64", "is not base64") }
-        return bytes
-    }
-
-    private static func headers(_ fields: BodyReader, _ place: String) throws(RequestRefusal)
-        -> [RecordHeader]
-    {
-        var result: [RecordHeader] = []
-        switch fields.valueIfGiven("headers") {
-        case nil, .null?: break
-        case .object(let map)?:
-            for (name, value) in map.sorted(by: { $0.key < $1.key }) {
-                switch value {
-                case .text(let text): result.append(RecordHeader(name, Array(text.utf8)))
-                case .null: result.append(RecordHeader(name, nil))
-                default: throw fields.wrong("headers", "has no string for \(name)")
-                }
-            }
-        case .array(let items)?:
-            for (number, item) in items.enumerated() {
-                let header = try BodyReader(
-                    item, at: "headers[\(number)] of \(place)", fields: ["key", "value", "valueBase64"])
-                result.append(RecordHeader(try header.text("key"), try bytes("value", header)))
-            }
-        default: throw fields.wrong("headers", "is neither an object nor a list")
-        }
-        return result
+        bytes.map { ReadableBytes.cut($0, to: byteCount) }
     }
 }

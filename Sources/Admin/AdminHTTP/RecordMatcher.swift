@@ -1,3 +1,4 @@
+internal import RecordForm
 internal import RecordFormat
 internal import SchemaFormat
 

@@ -14,6 +14,8 @@ struct RequestRefusal: Error, Sendable {
     var denied: (type: ResourceType, resource: String)?
     /// The records of the request may be in the log in spite of the error.
     private(set) var mayBeWritten = false
+    /// Further fields, which tell programs the place of a fault.
+    var details: [(name: String, value: OrderedJSON)] = []
 
     init(_ status: Int, _ code: String, _ message: String, hint: String) {
         self.status = status
@@ -100,6 +102,7 @@ struct RequestRefusal: Error, Sendable {
             json.field("message", message)
             json.field("hint", hint)
             if mayBeWritten { json.field("mayBeWritten", true) }
+            for (name, value) in details { json.field(name, rawJSON: value.printed) }
         }
         var answer = HTTPAnswer(status: status, body: json.bytes)
         answer.headers = headers

@@ -12,6 +12,11 @@ enum SchemaTable {
                         "mayBeWritten", .boolean, isOptional: true,
                         "only for writes: the records may be in the log, so a repetition can store "
                             + "them twice; without it none of them is written"),
+                    SchemaField("record", .count, isOptional: true, "the index of the record at fault"),
+                    SchemaField("part", .choice(["key", "value"]), isOptional: true),
+                    SchemaField("pointer", .text, isOptional: true, "the field that does not fit (RFC 6901)"),
+                    SchemaField("line", .count, isOptional: true, "where the part is no JSON, from 1"),
+                    SchemaField("column", .count, isOptional: true, "in bytes, from 1"),
                 ])
             )
         ] + Array(families.joined())

@@ -78,6 +78,8 @@ enum ConsumeCommand {
                 + "records of the others, and the exit status is 1.",
             "With --decode, what cannot be decoded is printed as it is and named on the standard error. The "
                 + "command goes on, and its exit status is 1.",
+            "On a terminal, control characters and binary data are escaped, and 4 or 8 binary bytes are "
+                + "shown as a number. Pipes and files get the bytes.",
             "With --group, --from is for partitions without a committed offset.",
             "With --share, a new group begins at the end unless its share.auto.offset.reset says "
                 + "otherwise, and --exit waits until all records are finished or delayed.",

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import RecordForm
 import RecordFormat
 internal import TextFormats
 
@@ -82,12 +83,17 @@ struct RecordFormatter {
         append(record, partition, to: &output)
     }
 
-    func append(_ record: Record, _ partition: TopicPartition, to output: inout [UInt8]) {
+    func append(
+        _ record: Record, _ partition: TopicPartition, isForTerminal: Bool = false, to output: inout [UInt8]
+    ) {
+        func shown(_ bytes: [UInt8]) -> [UInt8] {
+            isForTerminal ? Array(ReadableBytes.text(bytes).utf8) : bytes
+        }
         for part in parts {
             switch part {
             case .bytes(let bytes): output += bytes
-            case .key: if let key = record.key { output += key }
-            case .value: if let value = record.value { output += value }
+            case .key: if let key = record.key { output += shown(key) }
+            case .value: if let value = record.value { output += shown(value) }
             case .keyByteCount: output += Array(String(record.key?.count ?? -1).utf8)
             case .valueByteCount: output += Array(String(record.value?.count ?? -1).utf8)
             case .valueByteCountBinary:
@@ -102,18 +108,18 @@ struct RecordFormatter {
             case .time:
                 let text = CalendarTime.text(ofMilliseconds: record.timestamp.rawValue)
                 output += Array((text ?? String(record.timestamp.rawValue)).utf8)
-            case .headers: appendHeaders(record, to: &output)
+            case .headers: appendHeaders(record, shown, to: &output)
             }
         }
     }
 
     /// Headers as kcat prints them, `name=value,name=value`; a null value is `NULL`.
-    private func appendHeaders(_ record: Record, to output: inout [UInt8]) {
+    private func appendHeaders(_ record: Record, _ shown: ([UInt8]) -> [UInt8], to output: inout [UInt8]) {
         for (index, header) in record.headers.enumerated() {
             if index > 0 { output.append(UInt8(ascii: ",")) }
-            output += header.key
+            output += shown(header.key)
             output.append(UInt8(ascii: "="))
-            output += header.value ?? Array("NULL".utf8)
+            output += header.value.map(shown) ?? Array("NULL".utf8)
         }
     }
 }

@@ -1,4 +1,6 @@
+internal import Base
 import DMQClient
+internal import RecordForm
 import RecordFormat
 internal import SchemaFormat
 import SystemIO
@@ -7,19 +9,28 @@ internal import TextFormats
 /// Prints fetched records on the standard output, up to `--count`.
 final class RecordPrinter {
     private let options: ConsumeOptions
+    private let client: Client
+    private let isTerminal = StandardStream.output.isTerminal
     private let output = Output()
     private let decompressor = Decompressor()
     private let decoding: SchemaDecoding?
-    /// Copies of the records to decode, because a record in place cannot wait for its schema.
+    /// Copies, because a record in place cannot wait for its schema.
     private var waiting: [(record: Record, type: TimestampType, deliveryCount: Int?)] = []
     private var text: [UInt8] = []
+    /// Of the topic that is being printed.
+    private var partitionCount: Int?
     private var json = JSONText()
     /// How many more records `--count` allows.
     private(set) var left: Int
 
     init(_ options: ConsumeOptions, _ client: Client) {
         self.options = options
-        decoding = options.decodes ? SchemaDecoding(client) : nil
+        self.client = client
+        let parts = RecordPart.allCases.filter {
+            options.writesJSON || ($0 == .key ? options.formatter.hasKey : options.formatter.hasValue)
+        }
+        let needsSchemas = options.decodes || options.writesJSON
+        decoding = needsSchemas ? SchemaDecoding(client, decodes: options.decodes, parts: parts) : nil
         left = options.count
     }
 
@@ -52,6 +63,7 @@ final class RecordPrinter {
     private func printEach(
         of partition: TopicPartition, before end: Offset, _ forEach: (Visitor) throws -> Void
     ) async throws -> Offset {
+        if options.writesJSON { partitionCount = try? await client.topic(partition.topic).partitions.count }
         var position = Offset(.max)
         var failure: (any Error)?
         do {
@@ -87,67 +99,63 @@ final class RecordPrinter {
         _ record: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
         _ deliveryCount: Int?
     ) throws {
-        if decoding != nil { return waiting.append((Record(record), type, deliveryCount)) }
-        if options.writesJSON { return try writeJSON(Record(record), type, partition, deliveryCount) }
-        text.removeAll(keepingCapacity: true)
-        options.formatter.append(record, partition, to: &text)
-        try output.write(text)
+        if decoding == nil, !isTerminal {
+            text.removeAll(keepingCapacity: true)
+            options.formatter.append(record, partition, to: &text)
+            return try output.write(text)
+        }
+        let copy = Record(record)
+        guard let decoding else { return try writeText(copy, [], partition) }
+        guard waiting.isEmpty, let decoded = decoding.known(copy, in: partition) else {
+            return waiting.append((copy, type, deliveryCount))
+        }
+        try write(copy, decoded, type, partition, deliveryCount)
     }
 
     private func writeWaiting(of partition: TopicPartition, _ decoding: SchemaDecoding) async throws {
-        let showsKey = options.writesJSON || options.formatter.hasKey
-        let showsValue = options.writesJSON || options.formatter.hasValue
         for (record, type, deliveryCount) in exchange(&waiting, with: []) {
-            let key = showsKey ? await decoding.decode(.key, of: record, in: partition) : nil
-            let value = showsValue ? await decoding.decode(.value, of: record, in: partition) : nil
-            if options.writesJSON {
-                try writeJSON(record, type, partition, deliveryCount, key: key, value: value)
-                continue
-            }
-            var shown = record
-            shown.key = key?.shown ?? record.key
-            shown.value = value?.shown ?? record.value
-            text.removeAll(keepingCapacity: true)
-            options.formatter.append(shown, partition, to: &text)
-            try output.write(text)
+            try write(record, await decoding.describe(record, in: partition), type, partition, deliveryCount)
         }
     }
 
-    private func writeJSON(
-        _ record: Record, _ type: TimestampType, _ partition: TopicPartition, _ deliveryCount: Int?,
-        key: SchemaDecoding.Outcome? = nil, value: SchemaDecoding.Outcome? = nil
+    private func write(
+        _ record: Record, _ decoded: [DecodedPart], _ type: TimestampType, _ partition: TopicPartition,
+        _ deliveryCount: Int?
     ) throws {
+        guard options.writesJSON else { return try writeText(record, decoded, partition) }
         json.removeAll()
         json.object { json in
-            json.field("topic", partition.topic)
-            json.field("partition", partition.partition)
-            json.field("offset", record.offset.rawValue)
-            json.field("timestamp", record.timestamp.rawValue)
-            json.field("timestampType", type.name)
-            if let deliveryCount { json.field("deliveryCount", deliveryCount) }
-            json.contentFields(of: record, key: key, value: value)
+            json.recordFields(record, decoded, type, partition, deliveryCount: deliveryCount)
+            if let partitionCount { json.field("partitionCount", partitionCount) }
         }
-        try output.line(json.text)
+        try output.line(json)
+    }
+
+    private func writeText(_ record: Record, _ decoded: [DecodedPart], _ partition: TopicPartition) throws {
+        var shown = record
+        for one in decoded {
+            guard let json = one.text else { continue }
+            let escaped = Array(escapingControls(String(decoding: json, as: UTF8.self)).utf8)
+            if one.part == .key { shown.key = escaped } else { shown.value = escaped }
+        }
+        text.removeAll(keepingCapacity: true)
+        options.formatter.append(shown, partition, isForTerminal: isTerminal, to: &text)
+        try output.write(text)
     }
 }
 
 extension JSONText {
-    /// Writes the key, value and headers of a record.
-    mutating func contentFields(
-        of record: Record, key: SchemaDecoding.Outcome? = nil, value: SchemaDecoding.Outcome? = nil
+    /// Writes a record as `dmq consume --json` prints it.
+    mutating func recordFields(
+        _ record: Record, _ decoded: [DecodedPart], _ type: TimestampType, _ partition: TopicPartition,
+        deliveryCount: Int?
     ) {
-        partFields("key", record.key, key)
-        partFields("value", record.value, value)
-        array("headers") { json in
-            for header in record.headers {
-                json.object { json in
-                    json.field("key", header.name)
-                    if !header.name.utf8.elementsEqual(header.key) {
-                        json.field("keyHex", Self.hexadecimal(header.key))
-                    }
-                    json.bytesField("value", header.value)
-                }
-            }
-        }
+        field("topic", partition.topic)
+        field("partition", partition.partition)
+        field("offset", record.offset.rawValue)
+        field("timestamp", record.timestamp.rawValue)
+        field("timestampType", type.name)
+        if let deliveryCount { field("deliveryCount", deliveryCount) }
+        RecordWriter.commandLine.write(record, decoded, to: &self)
     }
 }

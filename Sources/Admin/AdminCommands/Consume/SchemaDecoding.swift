@@ -1,81 +1,99 @@
 import Base
 import DMQClient
+internal import RecordForm
 import RecordFormat
 internal import SchemaFormat
-internal import Schemas
 import SystemIO
-internal import TextFormats
 
-/// Decodes keys and values for `dmq consume --decode`, and reports those that it cannot decode.
+/// Identifies the schemas of printed records, or decodes them too, and reports where that fails.
 final class SchemaDecoding {
-    /// A key or value that names a schema.
-    struct Outcome {
-        let id: SchemaID
-        let json: Result<String, SchemaError>
-
-        /// The JSON for a terminal; nil after a failure.
-        var shown: [UInt8]? { (try? json.get()).map { Array(escapingControls($0).utf8) } }
-    }
-
-    private let registry: RegistryCaller
+    private let admin: Admin
+    private let decodes: Bool
+    private let parts: [RecordPart]
     private let clock = SystemClock()
-    private var decoder = RecordDecoder()
-    /// Why schemas could not be fetched. They are forgotten at `retryTime`, because the registry may come
-    /// back, and a schema or a permission may be added.
-    private var absences: [SchemaID: SchemaError] = [:]
-    private var retryTime: UInt64 = 0
+    private let catalog = SchemaCatalog()
+    /// When failed look-ups are forgotten.
+    private var retryTime: UInt64?
+    private var missCounts: [RecordPart: NameDictionary<Int>] = [:]
+    private var isRegistryDown = false
+    private var hasWarned = false
+    /// Whether a key or value could not be decoded.
     private(set) var hasFailed = false
 
-    private static let retryNanoseconds: UInt64 = 2_000_000_000
+    /// Binary keys may each seem to have another ID. An export gives up on the keys or the values of a topic
+    /// after so many of them, and waits only briefly for the registry.
+    private static let missLimit = 50
+    private static let exportMilliseconds: Int64 = 5_000
 
-    init(_ client: Client) { registry = RegistryCaller(client) }
+    private var retryNanoseconds: UInt64 { decodes ? 2_000_000_000 : 60_000_000_000 }
 
-    /// Nil if the part is null, or names no schema.
-    func decode(_ part: RecordPart, of record: Record, in partition: TopicPartition) async -> Outcome? {
-        guard let framed = FramedPayload(part, of: record) else { return nil }
-        do throws(SchemaError) {
-            if !decoder.knows(framed.id) { try await fetch(framed.id) }
-            return Outcome(id: framed.id, json: .success(try decoder.json(of: framed)))
+    init(_ client: Client, decodes: Bool, parts: [RecordPart] = RecordPart.allCases) {
+        admin = Admin(client)
+        self.decodes = decodes
+        self.parts = parts
+    }
+
+    /// The parts that name a schema; nil if the registry has to be asked first.
+    func known(_ record: Record, in partition: TopicPartition) -> [DecodedPart]? {
+        var found: [DecodedPart] = []
+        for part in parts where add(part, of: record, topic: partition.topic, to: &found) != nil {
+            return nil
+        }
+        report(found, record.offset, partition)
+        return found
+    }
+
+    /// The parts that name a schema.
+    func describe(_ record: Record, in partition: TopicPartition) async -> [DecodedPart] {
+        var found: [DecodedPart] = []
+        for part in parts {
+            while let question = add(part, of: record, topic: partition.topic, to: &found) {
+                await ask(question, for: part, topic: partition.topic)
+            }
+        }
+        report(found, record.offset, partition)
+        return found
+    }
+
+    /// - Returns: what has to be asked first.
+    private func add(_ part: RecordPart, of record: Record, topic: String, to found: inout [DecodedPart])
+        -> RegistryQuestion?
+    {
+        if let time = retryTime, clock.monotonicNanoseconds() >= time {
+            catalog.forgetFailures()
+            (retryTime, missCounts, isRegistryDown) = (nil, [:], false)
+        }
+        do throws(RecordFault) {
+            if let one = try DecodedPart(part, of: record, topic: topic, decodes: decodes, catalog) {
+                found.append(one)
+            }
+            return nil
         } catch {
-            hasFailed = true
-            let place = "\(partition.topic)/\(partition.partition)@\(record.offset.rawValue)"
-            Terminal.complain(
-                "the \(part.rawValue) of \(place) cannot be decoded with schema \(framed.id): \(error)")
-            return Outcome(id: framed.id, json: .failure(error))
+            return isRegistryDown || missCounts[part]?[topic] == Self.missLimit ? nil : error.question
         }
     }
 
-    private func fetch(_ id: SchemaID) async throws(SchemaError) {
-        if clock.monotonicNanoseconds() >= retryTime { absences = [:] }
-        if let absence = absences[id] { throw absence }
+    private func ask(_ question: RegistryQuestion, for part: RecordPart, topic: String) async {
         let start = clock.monotonicNanoseconds()
-        do {
-            let response = try await registry.call("GET", id.path, parameters: [FetchedSchema.parameter])
-            decoder.learn(id, .success(try FetchedSchema(response)))
-        } catch {
-            if absences.isEmpty { retryTime = start + Self.retryNanoseconds }
-            // The wait does not count, or the time-outs of two schemas would alternate for every record.
-            retryTime += clock.monotonicNanoseconds() - start
-            let absence = SchemaError.invalidSchema("\(error)")
-            absences[id] = absence
-            throw absence
-        }
+        let admin = decodes ? admin : admin.within(milliseconds: Self.exportMilliseconds)
+        guard let fault = await catalog.ask(question, admin) else { return }
+        // The wait does not count, or the time-outs of two schemas would alternate for every record.
+        retryTime = (retryTime ?? start + retryNanoseconds) + (clock.monotonicNanoseconds() - start)
+        if decodes { return }
+        missCounts[part, default: [:]][topic, default: 0] += 1
+        isRegistryDown = fault.kind == .unavailable
+        if fault.kind == .unknownSchema || exchange(&hasWarned, with: true) { return }
+        Terminal.complain(
+            "warning: schema IDs in \(topic) are printed without their schemas' GUIDs: \(fault)")
     }
-}
 
-extension JSONText {
-    /// Writes a key or value as JSON if it was decoded, and otherwise as bytes.
-    mutating func partFields(_ name: String, _ bytes: [UInt8]?, _ decoded: SchemaDecoding.Outcome?) {
-        guard let decoded else { return bytesField(name, bytes) }
-        switch decoded.json {
-        case .success(let text): field(name, rawJSON: text)
-        case .failure(let error):
-            bytesField(name, bytes)
-            field(name + "Error", error.description)
-        }
-        switch decoded.id {
-        case .number(let number): field(name + "SchemaId", number)
-        case .guid(let guid): field(name + "SchemaGuid", guid.description)
+    private func report(_ found: [DecodedPart], _ offset: Offset, _ partition: TopicPartition) {
+        for one in found {
+            guard case .failure(let fault) = one.content else { continue }
+            hasFailed = true
+            let place = "\(partition.topic)/\(partition.partition)@\(offset.rawValue)"
+            Terminal.complain(
+                "the \(one.part.rawValue) of \(place) cannot be decoded with schema \(one.id): \(fault)")
         }
     }
 }

@@ -16,6 +16,12 @@ struct InputPlace: CustomStringConvertible {
     func precedes(_ other: InputPlace) -> Bool { (number, line) < (other.number, other.line) }
 }
 
+/// A line that cannot be imported.
+struct BadLine: Error {
+    let place: InputPlace
+    let reason: String
+}
+
 /// Counts the imported records on the client's thread, so that a failure can say what has been written.
 final class ImportReport: Sendable {
     private struct State {
@@ -41,8 +47,8 @@ final class ImportReport: Sendable {
     }
 
     /// Throws for the first line that was not written. To be called after the producer was flushed.
-    /// - Parameter badLine: the line at which reading has stopped, if any.
-    func check(_ badLine: (place: InputPlace, reason: String)?) throws {
+    /// - Parameter stop: the line at which writing has stopped. A bad line may have been seen ahead of it.
+    func check(_ badLine: BadLine?, stop: InputPlace) throws {
         let state = state.withLock { $0 }
         let written = counted(state.writtenCount, "record")
         if let (place, error) = state.firstFailure {
@@ -52,8 +58,10 @@ final class ImportReport: Sendable {
                 "the batch that begins with \(place) has failed: \(error); \(written) written: all before "
                     + "that line\(later)")
         }
-        if let (place, reason) = badLine {
-            throw CommandFailure("\(place): \(reason); \(written) written before it, none after it")
-        }
+        guard let badLine else { return }
+        var outcome = "\(written) written before it, none after it"
+        if stop.precedes(badLine.place) { outcome = "\(written) written: all before \(stop)" }
+        if state.writtenCount == 0 { outcome = "nothing was written" }
+        throw CommandFailure("\(badLine.place): \(badLine.reason); \(outcome)")
     }
 }

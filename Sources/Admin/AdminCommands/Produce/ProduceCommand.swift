@@ -28,6 +28,9 @@ enum ProduceCommand {
                 "from-json", .flag, summary: "each line is a record as dmq consume --json prints it"),
             CommandOption(
                 "repartition", .flag, summary: "with --from-json, choose partitions by key, not by line"),
+            CommandOption(
+                "keep-schema-ids", .flag,
+                summary: "with --from-json, do not translate schema IDs to this cluster's"),
             CommandOption("whole-file", .flag, summary: "each file is one record, with all its bytes"),
             CommandOption(
                 "raw", .flag,
@@ -83,7 +86,8 @@ enum ProduceCommand {
         ],
         notes: [
             "A line may have 64 MiB. With --from-json, --partition and --timestamp replace those of the "
-                + "lines, --header adds one, and the first bad line ends the command.",
+                + "lines, --header adds one, and the first bad line ends the command. A new topic gets the "
+                + "partitions of the export, and each --file is checked for partitions and schemas first.",
             "With --schema, empty lines are skipped unless --null makes them tombstones, and the first line "
                 + "that does not fit ends the command.",
         ])
@@ -97,6 +101,7 @@ struct ProduceOptions {
     let readsJSON: Bool
     /// Ignores the partitions in lines of JSON.
     let repartitions: Bool
+    let keepsSchemaIDs: Bool
     /// Keeps bytes that only a text file from Windows has.
     let isRaw: Bool
     let delimiter: [UInt8]
@@ -127,6 +132,7 @@ struct ProduceOptions {
         try Self.checkImport(command)
         readsJSON = command.flag("from-json")
         repartitions = command.flag("repartition")
+        keepsSchemaIDs = command.flag("keep-schema-ids")
         isRaw = command.flag("raw")
         delimiter = try EscapedText.option(command, "delimiter") ?? [0x0A]
         keySeparator = try EscapedText.option(command, "key-separator")
@@ -160,8 +166,8 @@ struct ProduceOptions {
 
     private static func checkImport(_ command: ParsedCommand) throws(CommandLineError) {
         if !command.flag("from-json") {
-            if command.flag("repartition") {
-                throw .missingOption("--from-json", expected: "with --repartition")
+            for name in ["repartition", "keep-schema-ids"] where command.flag(name) {
+                throw .missingOption("--from-json", expected: "with --\(name)")
             }
             return
         }

@@ -1,6 +1,7 @@
 import Base
 internal import ClusterTools
 import DMQClient
+internal import RecordForm
 import RecordFormat
 import SystemIO
 internal import TextFormats
@@ -8,7 +9,6 @@ internal import TextFormats
 /// One run of `dmq produce`.
 final class ProduceRun {
     private let options: ProduceOptions
-    private let client: Client
     private let producer: Producer
     private let output = Output()
     private let report: DeliveryReport
@@ -17,13 +17,18 @@ final class ProduceRun {
     private var splitter: RecordSplitter
     private var place = InputPlace()
     private let imported = ImportReport()
-    private var keyEncoding: SchemaEncoding?
-    private var valueEncoding: SchemaEncoding?
+    private let lineImport: LineImport
+    private let survey: ImportSurvey
+    private let target: ImportTarget
+    /// Whether the survey has seen all inputs. Those that can be read only once it sees piece by piece.
+    private var isSurveyed = false
 
     init(_ options: ProduceOptions, _ client: Client) throws {
         self.options = options
-        self.client = client
         producer = try Producer(client, options.configuration)
+        lineImport = LineImport(options, client)
+        survey = ImportSurvey(lineImport)
+        target = ImportTarget(options, client, producer)
         report = DeliveryReport(options)
         progress = ProduceProgress(isWanted: options.showsProgress && !options.prints)
         splitter = RecordSplitter(
@@ -34,21 +39,22 @@ final class ProduceRun {
     func run() async throws {
         // A topic is created only when there is something to read.
         for path in options.files { try Self.checkReadable(path) }
-        let registry = RegistryCaller(client)
-        if let choice = options.keySchema { keyEncoding = try await SchemaEncoding(choice, registry) }
-        if let choice = options.valueSchema { valueEncoding = try await SchemaEncoding(choice, registry) }
-        try await prepareTopic()
-        var badLine: (place: InputPlace, reason: String)?
+        try await lineImport.checkChoices()
+        if !options.readsJSON { try await target.prepare() }
+        var badLine: BadLine?
         do {
+            if options.readsJSON { try await surveyFiles() }
             for _ in 0..<options.repetitions { try await readInputs() }
         } catch  where options.parsesLines {
-            badLine = (place, "\(error)")
+            badLine = error as? BadLine ?? BadLine(place: place, reason: "\(error)")
+            // A topic that cannot be written to is not the fault of a line.
+            if target.hasFailed { throw error }
         }
         try await producer.flush()
         progress.end()
         try report.write(to: output)
         try output.flush()
-        try imported.check(badLine)
+        try imported.check(badLine, stop: place)
         if let error = report.firstError { throw error }
         progress.sayTotal(topic: options.topic)
     }
@@ -72,30 +78,15 @@ final class ProduceRun {
         }
     }
 
-    private func prepareTopic() async throws {
-        do throws(ClientError) {
-            try await producer.prepare(topic: options.topic)
-        } catch {
-            guard error.code == .invalidTopicException, let other = await collidingTopic() else {
-                throw error
-            }
-            throw CommandFailure(
-                "topic \(options.topic) cannot be created, because its name collides with that of topic "
-                    + "\(other): "
-                    + "metrics cannot tell '.' from '_'; write to \(other), or use another name")
-        }
-    }
-
-    /// A topic whose name differs only in '.' and '_'.
-    private func collidingTopic() async -> String? {
-        func plain(_ name: String) -> String { name.replacing(".", with: "_") }
-        let names = try? await Admin(client).describeTopics().keys
-        return names?.first { plain($0) == plain(options.topic) && $0 != options.topic }
+    private func surveyFiles() async throws {
+        let regular = try options.files.filter { try PosixFileSystem().attributes(of: $0)?.kind == .regular }
+        for path in regular { try await survey.look(atFile: path, lineByteCount: maximumRecordByteCount) }
+        isSurveyed = !regular.isEmpty && regular.count == options.files.count
     }
 
     private func readInput(_ input: SequentialInput) async throws {
         if input.isTerminal { progress.sayWaiting() }
-        var text = InputText(isRaw: options.isRaw, isText: options.readsJSON || valueEncoding != nil)
+        var text = InputText(isRaw: options.isRaw, isText: options.readsJSON || options.valueSchema != nil)
         while true {
             let count = try input.read(into: chunk, 0..<chunk.byteCount)
             if count == 0 { break }
@@ -107,6 +98,7 @@ final class ProduceRun {
             if input.isTerminal { try await producer.flush() }
         }
         text.finish { splitter.append($0) }
+        if options.readsJSON { try await enqueueJSON(isAtEnd: true) }
         try await enqueueComplete()
         if splitter.hasOnlyCarriageReturns, !options.hasJSONLines {
             Terminal.complain(
@@ -125,7 +117,7 @@ final class ProduceRun {
             guard error.errno == .fileTooLarge else { throw error }
             try await refuseLongRecord()
         }
-        try await enqueue(valueEncoding == nil ? bytes : TextEncoding.utf8(bytes))
+        try await enqueue(options.valueSchema == nil ? bytes : TextEncoding.utf8(bytes))
     }
 
     /// No request could carry a longer record.
@@ -144,19 +136,22 @@ final class ProduceRun {
     }
 
     private func enqueueComplete() async throws {
+        if options.readsJSON { try await enqueueJSON(isAtEnd: false) }
         while let record = splitter.next() { try await enqueue(record) }
         progress.show()
         if let error = imported.firstError ?? report.firstError { throw error }
     }
 
-    private func enqueue(_ record: ImportedRecord) async throws {
+    private func enqueue(_ incoming: inout IncomingRecord) async throws {
+        try await lineImport.complete(&incoming, at: place)
+        let record = incoming.content
         let (place, imported, report) = (place, imported, options.prints ? report : nil)
         do {
             try await producer.enqueue(
                 topic: options.topic,
-                partition: options.partition ?? (options.repartitions ? nil : record.partition),
+                partition: options.partition ?? (options.repartitions ? nil : incoming.partition),
                 key: record.key, value: record.value, headers: record.headers + options.headers,
-                timestamp: options.timestamp ?? record.timestamp
+                timestamp: options.timestamp ?? incoming.timestamp
             ) { result in
                 imported.noteResult(result, at: place)
                 report?.note(result)
@@ -170,28 +165,25 @@ final class ProduceRun {
     }
 
     private func enqueueEncoded(_ bytes: [UInt8]) async throws {
-        for line in options.hasJSONLines ? Self.lines(ofJSON: bytes) : [bytes[...]] {
-            let (key, value) = keyAndValue(Array(line))
-            let isBlank = value != nil && line.allSatisfy { " \t\r\n".utf8.contains($0) }
-            if !isBlank || valueEncoding == nil {
-                try await enqueue(
-                    ImportedRecord(
-                        key: key.map { try keyEncoding?.encode($0) ?? $0 },
-                        value: value.map { try valueEncoding?.encode($0) ?? $0 }))
+        for line in options.hasJSONLines ? LineImport.lines(ofJSON: bytes) : [bytes] {
+            let (key, value) = keyAndValue(line)
+            if value == nil || options.valueSchema == nil || !RecordReader.isBlank(line[...]) {
+                var record = try lineImport.record(key: key, value: value)
+                try await enqueue(&record)
             }
             place.line += 1
         }
     }
 
-    /// A JSON string has no bare carriage return, so that one ends a line too.
-    private static func lines(ofJSON bytes: [UInt8]) -> [ArraySlice<UInt8>] {
-        bytes.split(separator: 0x0D, omittingEmptySubsequences: false)
-    }
-
-    private func enqueueJSON(_ bytes: [UInt8]) async throws {
-        if bytes.count > maximumRecordByteCount { try await refuseLongRecord() }
-        for line in Self.lines(ofJSON: bytes) {
-            if let record = try ImportedRecord(line: line) { try await enqueue(record) }
+    private func enqueueJSON(isAtEnd: Bool) async throws {
+        let lines = splitter.jsonLines(isAtEnd: isAtEnd)
+        if !isSurveyed { try await survey.look(at: lines, from: place) }
+        if isAtEnd || lines.contains(where: { !RecordReader.isBlank($0[...]) }) {
+            try await target.fit(survey.needs)
+        }
+        for line in lines {
+            if line.count > maximumRecordByteCount { try await refuseLongRecord() }
+            for var record in try LineImport.records(in: line) { try await enqueue(&record) }
             place.line += 1
         }
     }
@@ -211,7 +203,6 @@ final class ProduceRun {
     }
 
     private func enqueue(_ bytes: [UInt8]) async throws {
-        if options.readsJSON { return try await enqueueJSON(bytes) }
         if options.encodes { return try await enqueueEncoded(bytes) }
         let (key, value) = keyAndValue(bytes)
         progress.count(bytes.count)

@@ -43,6 +43,13 @@ struct RecordSplitter {
         return nil
     }
 
+    /// All complete lines of JSON.
+    mutating func jsonLines(isAtEnd: Bool) -> [[UInt8]] {
+        var lines: [[UInt8]] = []
+        while let line = next() ?? (isAtEnd ? rest() : nil) { lines += LineImport.lines(ofJSON: line) }
+        return lines
+    }
+
     private func endsDelimiter(_ place: Int) -> Bool {
         bytes[(place + 1 - delimiter.count)...place].elementsEqual(delimiter)
     }

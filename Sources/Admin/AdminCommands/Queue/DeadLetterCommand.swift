@@ -2,7 +2,9 @@ import Base
 internal import ClusterTools
 internal import CommandLineKit
 @_spi(Commands) import DMQClient
+internal import RecordForm
 import RecordFormat
+internal import SchemaFormat
 internal import TextFormats
 
 /// `dead-letters` and `redrive` of `dmq queue` and `dmq group`.
@@ -13,7 +15,10 @@ struct DeadLetterCommand {
 
     static let showDescription = CommandDescription(
         name: "dead-letters", summary: "Shows the records that a share group has given up, and why.",
-        options: [count, CommandOption("all", .flag, summary: "also those that were sent back")],
+        options: [
+            count, CommandOption("all", .flag, summary: "also those that were sent back"),
+            CommandOption("decode", .flag, summary: "show keys and values that have a schema ID as JSON"),
+        ],
         arguments: groupArgument,
         examples: [CommandExample("dmq queue dead-letters workers --json", "with whole values and headers")])
 
@@ -53,35 +58,41 @@ struct DeadLetterCommand {
     func show() async throws -> Bool {
         let reader = try await makeReader(includesSent: command.flag("all"))
         var originals = OriginalRecords(client)
+        let schemas = SchemaDecoding(client, decodes: command.flag("decode"))
         var rows: [[String]] = []
         while let entries = try await reader.next() {
             for entry in entries {
                 let content = try await originals.content(of: entry.letter)
+                var decoded: [DecodedPart] = []
+                if var record = content, command.flag("json") || command.flag("decode") {
+                    record.offset = entry.letter.offset
+                    decoded = await schemas.describe(record, in: entry.letter.partition)
+                }
                 if command.flag("json") {
-                    try writeJSON(entry, content)
+                    try writeJSON(entry, content, decoded)
                 } else {
-                    rows.append(Self.row(entry, content))
+                    rows.append(Self.row(entry, content, decoded))
                 }
             }
             if rows.count >= Self.tableRowCount { try writeTable(exchange(&rows, with: [])) }
         }
         if !rows.isEmpty { try writeTable(rows) }
-        return true
+        return !schemas.hasFailed
     }
 
-    private static func row(_ entry: DeadLetterReader.Entry, _ content: Record?) -> [String] {
-        func text(_ bytes: [UInt8]?) -> String {
+    private static func row(_ entry: DeadLetterReader.Entry, _ content: Record?, _ decoded: [DecodedPart])
+        -> [String]
+    {
+        func text(_ part: RecordPart, _ bytes: [UInt8]?) -> String {
             guard let bytes else { return content == nil ? "(deleted)" : "-" }
-            let start = String(decoding: bytes.prefix(shownByteCount), as: UTF8.self)
-            return bytes.count > shownByteCount ? "\(start)..." : start
+            return ReadableBytes.text(decoded.first { $0.part == part }?.text ?? bytes, limit: shownByteCount)
         }
         let letter = entry.letter
         let time = CalendarTime.text(ofMilliseconds: entry.time.rawValue) ?? "-"
         let attempts = letter.deliveryCount.map { "\($0)" } ?? "-"
         return [
             time, "\(letter.partition)", "\(letter.offset)", attempts, letter.reason ?? "-",
-            text(content?.key),
-            text(content?.value),
+            text(.key, content?.key), text(.value, content?.value),
         ]
     }
 
@@ -95,7 +106,9 @@ struct DeadLetterCommand {
         try output.write(Array(table.shown.utf8))
     }
 
-    private func writeJSON(_ entry: DeadLetterReader.Entry, _ content: Record?) throws {
+    private func writeJSON(_ entry: DeadLetterReader.Entry, _ content: Record?, _ decoded: [DecodedPart])
+        throws
+    {
         try output.json { json in
             json.field("topic", entry.letter.partition.topic)
             json.field("partition", entry.letter.partition.partition)
@@ -103,7 +116,7 @@ struct DeadLetterCommand {
             json.field("timestamp", entry.time.rawValue)
             json.field("deliveryCount", entry.letter.deliveryCount)
             json.field("reason", entry.letter.reason)
-            if let content { json.contentFields(of: content) }
+            if let content { RecordWriter.commandLine.write(content, decoded, to: &json) }
         }
     }
 

@@ -3,6 +3,7 @@ import Base
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
+internal import RecordForm
 import RecordFormat
 internal import TextFormats
 
@@ -31,7 +32,7 @@ struct QueueReport {
                     json.field("lag", offset.lag)
                     json.field("lagMilliseconds", offset.figures?.oldestAgeMilliseconds)
                     json.recordCounts(offset.figures)
-                    json.bytesField("blockingKey", offset.figures?.blockingKey)
+                    RecordWriter.commandLine.writeBytes("blockingKey", offset.figures?.blockingKey, to: &json)
                 }
             }
         }

@@ -51,6 +51,17 @@ enum QueueEndpoints {
                     SchemaField("hasMore", .boolean, "whether the limit or the time has ended the call"),
                 ])), refusals: [404]
         ) { call throws(RequestRefusal) in try QueueRedrive(call).run() },
+        Endpoint(
+            "POST", "/api/v1/queues/{group}/resend", "resendDeadLetter",
+            "Sends one dead letter back, which may be edited. It stays among the dead letters.",
+            parameters: [group, SettingEndpoints.preview], body: .named("NewRecord"),
+            answer: .json(
+                .object([
+                    SchemaField("topic", .text), SchemaField("partition", .count),
+                    SchemaField("offset", .orNull(.count), "null in a preview"),
+                    SchemaField("record", .named("PlannedRecord")),
+                ])), refusals: [404, 413, 429]
+        ) { call throws(RequestRefusal) in try LetterReturn(call).resend() },
     ]
 
     static let schemas: [(String, Schema)] = [

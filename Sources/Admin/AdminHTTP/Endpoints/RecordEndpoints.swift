@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import RecordForm
 internal import RecordFormat
 internal import SystemIO
 
@@ -28,7 +29,8 @@ enum RecordEndpoints {
     static let all = [
         Endpoint(
             "POST", path, "writeRecords", "Appends one record or several, all or none of them.",
-            waiting: write, parameters: place, body: .oneOf([.named("NewRecord"), .named("NewRecords")]),
+            waiting: write, parameters: place + [PostedRecords.keepIDs],
+            body: .oneOf([.named("NewRecord"), .named("NewRecords")]),
             status: 201,
             answer: .json(.named("WrittenRecords")), refusals: [404, 413, 429]),
         Endpoint(
@@ -51,7 +53,7 @@ enum RecordEndpoints {
                 SchemaField("topic", .text), SchemaField("partition", .count),
                 SchemaField("offset", .count, "of the first"),
                 SchemaField("lastOffset", .count, "of the last"),
-                SchemaField("count", .count),
+                SchemaField("count", .count), PostedRecords.warningField,
             ])
         ),
         (
@@ -72,15 +74,16 @@ enum RecordEndpoints {
 
     private static func write(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         let place = TopicPartition(topic: call.text("topic"), partition: Int32(call.integer("partition")))
-        let records = try RecordJSON.records(call.body, now: call.timestamp)
-        let count = Int64(records.count)
-        return try append(records, to: place, call).map { first throws(RequestRefusal) in
+        let posted = try PostedRecords(call)
+        let count = Int64(posted.records.count)
+        return try append(posted.records, to: place, call).map { first throws(RequestRefusal) in
             HTTPAnswer.json(201) { json in
                 json.field("topic", place.topic)
                 json.field("partition", place.partition)
                 json.field("offset", first.rawValue)
                 json.field("lastOffset", first.rawValue + count - 1)
                 json.field("count", count)
+                posted.writeWarning(&json)
             }
         }
     }

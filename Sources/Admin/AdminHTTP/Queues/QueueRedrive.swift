@@ -11,8 +11,7 @@ final class QueueRedrive {
     private let group: String
     private let isPreview: Bool
     private let deadline: UInt64
-    /// The partitions that the group reads.
-    private let partitions: Set<TopicPartition>
+    private let sender: LetterReturn
     private var sentCount = 0
     private var skipped: [String] = []
 
@@ -25,7 +24,7 @@ final class QueueRedrive {
         self.call = call
         group = call.text("group")
         isPreview = call.text("preview") == "true"
-        partitions = Set(try QueueProgress(of: group, call).entries.map(\.partition))
+        sender = try LetterReturn(call)
         deadline = call.server.timeSource.monotonicNanoseconds().adding(
             milliseconds: Self.longestMilliseconds)
     }
@@ -36,9 +35,6 @@ final class QueueRedrive {
     }
 
     func run() throws(RequestRefusal) -> HTTPAnswer {
-        if partitions.isEmpty {
-            throw RequestRefusal(.groupIDNotFound, "there is no such share group", subject: "group \(group)")
-        }
         let setting = GroupSetting.deadLetterTopic.name
         let topic =
             try SettingEndpoints.settings(ofGroup: group, call).first { $0.name == setting }?.value ?? ""
@@ -67,14 +63,14 @@ final class QueueRedrive {
     private func send(_ offsets: Range<Offset>, of letters: TopicPartition) throws(RequestRefusal) -> Offset {
         var next = offsets.lowerBound
         while next < offsets.upperBound, !mustEnd {
-            let page = try read(letters, next..<offsets.upperBound, byteCount: Self.pageByteCount)
+            let page = try sender.read(letters, next..<offsets.upperBound, byteCount: Self.pageByteCount)
             // A missing permission shows before anything is sent.
             if next == offsets.lowerBound { try saveProgress(next, of: letters) }
             var rest = page.records[...]
             do throws(RequestRefusal) {
                 while let record = rest.first, !mustEnd {
                     if let letter = DeadLetter(record), letter.group == group {
-                        if let obstacle = try send(letter) {
+                        if case .skipped(let obstacle, _) = try sender.send(letter) {
                             skipped.append(obstacle.text(letter))
                         } else {
                             sentCount += 1
@@ -90,51 +86,6 @@ final class QueueRedrive {
             try saveProgress(next, of: letters)
         }
         return next
-    }
-
-    private func send(_ letter: DeadLetter) throws(RequestRefusal) -> Redrive.Obstacle? {
-        guard partitions.contains(letter.partition) else { return .foreign }
-        guard var record = try content(of: letter) else { return .gone }
-        if isPreview { return nil }
-        record.timestamp = Timestamp(call.timestamp)
-        for codec in Redrive.codecs {
-            do throws(RequestRefusal) {
-                _ = try RecordEndpoints.append([record], to: letter.partition, codec: codec, call).waitHere()
-                return nil
-            } catch {
-                guard Redrive.lastingErrors.contains(where: error.has) else { throw error }
-            }
-        }
-        return .refused
-    }
-
-    private func content(of letter: DeadLetter) throws(RequestRefusal) -> Record? {
-        if let content = letter.content { return content }
-        if letter.offset.rawValue == .max { return nil }
-        do throws(RequestRefusal) {
-            let page = try read(letter.partition, letter.offset..<letter.offset + 1, byteCount: 1)
-            return page.records.first { letter.isAbout($0, producer: page.lastProducer) }
-        } catch {
-            if error.has(.offsetOutOfRange) { return nil }
-            throw error
-        }
-    }
-
-    private func read(_ partition: TopicPartition, _ offsets: Range<Offset>, byteCount: Int32)
-        throws(RequestRefusal) -> FetchedBatches
-    {
-        let (found, frame) = try RecordEndpoints.fetch(
-            partition, from: offsets.lowerBound, byteCount: byteCount, waitMilliseconds: 1000,
-            isolationLevel: 0, call
-        ).waitHere()
-        let subject = RecordEndpoints.subject(partition)
-        let page = try FetchedBatches(
-            frame, found, from: offsets.lowerBound, before: offsets.upperBound, limit: .max, subject: subject)
-        // Records in tiered storage come only after their download.
-        if page.nextOffset == offsets.lowerBound, page.nextOffset < found.highWatermark {
-            throw RequestRefusal(.replicaNotAvailable, "the records are being loaded", subject: subject)
-        }
-        return page
     }
 
     private func saveProgress(_ offset: Offset, of letters: TopicPartition) throws(RequestRefusal) {

@@ -103,6 +103,21 @@ public final class Producer: @unchecked Sendable {
         }
     }
 
+    /// Waits until the producer knows the partitions that were added to a prepared topic.
+    package func prepare(topic: String, partitionCount: Int) async throws(ClientError) {
+        let pause: Int64 = 20
+        for _ in 0...configuration.topicMilliseconds / pause {
+            if accumulator.partitions(of: topic)?.count ?? 0 >= partitionCount { return }
+            let _: Bool = try await client.perform { core, completion in
+                core.metadata.markStale()
+                completion(.success(true))
+            }
+            try await client.pause(milliseconds: pause)
+        }
+        throw .unknownPartition(
+            topic: topic, partition: Int32(partitionCount - 1), reason: "no broker knows it")
+    }
+
     /// Waits until the buffer has room, also in a cancelled task.
     /// - Parameter byteCount: the size of the record's key, value and headers together.
     public func room(byteCount: Int = 0) async { _ = await requestRoom(byteCount).outcome() }

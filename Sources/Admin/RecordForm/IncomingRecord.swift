@@ -1,0 +1,169 @@
+internal import Base
+public import RecordFormat
+public import SchemaFormat
+internal import TextFormats
+
+/// A record in the form of docs/reference/records.md, from a file or a request. `RecordImporter` completes
+/// the keys and values that have schemas.
+///
+/// Unknown fields are errors. Otherwise a misspelled field, or a file of other JSON objects, would become
+/// tombstones, which delete keys in a compacted topic.
+public struct IncomingRecord {
+    /// A key or value that needs the registry.
+    struct SchemaPart {
+        let part: RecordPart
+        let wanted: WantedSchema
+        /// What to encode; nil if the record has the bytes.
+        let json: OrderedJSON?
+    }
+
+    /// The key, the value and the headers.
+    public internal(set) var content = Record(offset: .zero, timestamp: .none)
+    public private(set) var partition: Int32?
+    /// Of the topic that it was read from.
+    public private(set) var partitionCount: Int32?
+    public private(set) var timestamp: Timestamp?
+    /// Whether it was read from a topic, and not written by hand.
+    public private(set) var isExported = false
+    var schemaParts: [SchemaPart] = []
+    /// Whether the importer has looked for IDs of unknown meaning.
+    var isExamined = false
+
+    /// The frequent ones come first. Those that are not read below say where the record was found.
+    private static let names: [String] =
+        [
+            "key", "value", "headers", "partition", "offset", "timestamp", "topic", "timestampType",
+            "partitionCount",
+        ]
+        + PartFields.value.all + PartFields.key.all + ["deliveryCount", "reason", "receipt", "isCut"]
+    private static let headerNames = PartFields.key.ofBytes + PartFields.value.ofBytes
+
+    public init(key: [UInt8]?, value: [UInt8]?) { (content.key, content.value) = (key, value) }
+
+    /// - Parameters:
+    ///   - needsValue: refuses a record without a value, also if it is written by hand.
+    ///   - now: milliseconds since 1970, for relative times.
+    ///   - document: the text of a field that is an object or an array.
+    init(
+        _ json: OrderedJSON, needsValue: Bool, now: @autoclosure () -> Int64,
+        document: (String) throws(RecordFault) -> [UInt8]
+    ) throws(RecordFault) {
+        let object = try FormObject(json, "a record", known: Self.names)
+        if object["isCut"]?.boolean == true { throw Self.shortened }
+        isExported = object["offset"] != nil
+        for part in RecordPart.allCases {
+            do throws(RecordFault) {
+                try read(part, object, document)
+            } catch var fault {
+                fault.part = part
+                throw fault
+            }
+        }
+        if needsValue || isExported, content.value == nil, schemaParts.last?.part != .value,
+            object.fields["value"] == nil
+        {
+            throw RecordFault("it has no value; a tombstone has \"value\":null")
+        }
+        content.headers = try Self.headers(object["headers"])
+        partition = try object.number("partition", from: Int32(0))
+        partitionCount = try object.number("partitionCount", from: Int32(1))
+        timestamp = try Self.time(object, now: now).map { Timestamp($0) }
+    }
+
+    private static func time(_ object: FormObject, now: () -> Int64) throws(RecordFault) -> Int64? {
+        guard let text = object["timestamp"]?.text else {
+            return try object.number("timestamp", from: Int64.min)
+        }
+        if let number = Int64(text) { return number }
+        do throws(QuantityError) {
+            return try TimeText.milliseconds(text, now: now())
+        } catch {
+            throw RecordFault("timestamp cannot be \(quotedText(text)): \(error)")
+        }
+    }
+
+    private static let shortened = RecordFault(
+        "it was shortened by a search; read the whole record from its partition, at its offset")
+
+    /// Has the key or value, which is the text of a JSON value, encoded.
+    public mutating func encode(_ part: RecordPart, with wanted: WantedSchema) throws(RecordFault) {
+        guard let text = content[part] else { return }
+        do throws(JSONError) {
+            let json = try OrderedJSON.parse(text, maximumDepth: RecordReader.maximumDepth)
+            schemaParts.append(SchemaPart(part: part, wanted: wanted, json: json))
+        } catch {
+            throw RecordFault("the \(part.rawValue) is not JSON: \(error)", .syntax(error))
+        }
+    }
+
+    private mutating func read(
+        _ part: RecordPart, _ object: FormObject, _ document: (String) throws(RecordFault) -> [UInt8]
+    ) throws(RecordFault) {
+        let names = part.fields
+        let field = try object.choice(among: names.ofContent)
+        let label = object[names.schema]
+        var wanted = WantedSchema()
+        if let label { wanted = try WantedSchema(label, name: names.schema) }
+        let printedID = try Self.id(object, number: names.schemaID, guid: names.schemaGUID)
+        let plain = field == nil || field == names.text ? object.fields[names.text] : nil
+        let isDocument = plain?.fields != nil || plain?.array != nil
+        // dmq consume --decode prints JSON in place of the bytes, also a string or null.
+        let isDecoded = (printedID != nil && object[names.error] == nil) || (isDocument && label != nil)
+        if let json = field == names.json ? object[names.json] : isDecoded ? plain : nil {
+            wanted.original = printedID
+            if printedID == nil, let decoded = object[names.decoded] {
+                let inner = try FormObject(
+                    decoded, names.decoded, known: ["schemaId", "schemaGuid", "json", "error"])
+                wanted.original = try Self.id(inner, number: "schemaId", guid: "schemaGuid")
+            }
+            guard field == names.json, let text = json.text else {
+                return schemaParts.append(SchemaPart(part: part, wanted: wanted, json: json))
+            }
+            content[part] = Array(text.utf8)
+            return try encode(part, with: wanted)
+        }
+        guard let bytes = isDocument ? try document(names.text) : try object.bytes(field, names) else {
+            return
+        }
+        content[part] = bytes
+        if let size = object[names.size]?.integer, size > bytes.count, object["isCut"] == nil {
+            throw Self.shortened
+        }
+        if wanted.guid != nil {
+            schemaParts.append(SchemaPart(part: part, wanted: wanted, json: nil))
+        } else if wanted.isChosen || (label != nil && !isExported) {
+            throw RecordFault("\(names.schema) is for JSON to encode; put that in \(names.json)")
+        }
+    }
+
+    private static func id(_ object: FormObject, number: String, guid: String) throws(RecordFault)
+        -> SchemaID?
+    {
+        if let text = try object.text(guid) { return .guid(try WantedSchema.guid(text)) }
+        return try object.number(number, from: Int32(1)).map { .number($0) }
+    }
+
+    private static func headers(_ json: OrderedJSON?) throws(RecordFault) -> [RecordHeader] {
+        switch json {
+        case nil: return []
+        case .array(let items): return try items.map(header)
+        case .object(let fields):
+            return try fields.sorted { $0.key < $1.key }.map { name, value throws(RecordFault) in
+                guard value.isNull || value.text != nil else {
+                    throw RecordFault("the header \(quotedText(name)) must be a string or null")
+                }
+                return RecordHeader(name, value.text.map { Array($0.utf8) })
+            }
+        default: throw RecordFault("headers must be an object, or a list of objects with key and value")
+        }
+    }
+
+    private static func header(_ json: OrderedJSON) throws(RecordFault) -> RecordHeader {
+        let object = try FormObject(json, "a header", known: headerNames)
+        // Beside the exact bytes, `key` is only a readable form of them.
+        let keyField = try object.choice(among: [PartFields.key.hex, PartFields.key.base64]) ?? "key"
+        guard let key = try object.bytes(keyField, .key) else { throw RecordFault("a header has no key") }
+        return RecordHeader(
+            key: key, value: try object.bytes(object.choice(among: PartFields.value.ofBytes), .value))
+    }
+}
