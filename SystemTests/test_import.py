@@ -53,19 +53,20 @@ def test_a_bad_line_is_named_with_what_was_written_before_it(system):
         b"[]": "must be a JSON object",
         b'{"key":"k"}': "has no value",
         b'{"valu":"v"}': "did you mean value?",
-        b'{"value":{}}': "must be a string",
+        b'{"value":1}': "must be a string",
         b'{"valueHex":"abc"}': "hexadecimal",
         b'{"value":"","valueHex":""}': "both",
         b'{"value":"","headers":[{}]}': "no key",
-        b'{"value":"","timestamp":"now"}': "whole number",
+        b'{"value":"","timestamp":1.5}': "whole number",
         b'{"value":"","partition":4294967296}': "partition cannot be",
-        b'{"value":"","partition":3}': "--repartition",
     }
     for line, reason in reasons.items():
         (system.folder / "in").write_bytes(b'{"value":"before"}\r\n\r\n' + line + b'\n{"value":"after"}\n')
         output = dmq(system, "produce a --from-json --file in", status=1)
         assert "line 3 of in: " in output and reason in output and "1 record written before it" in output
     assert [record["value"] for record in records(system, "a")] == ["before"] * len(reasons)
+    (system.folder / "in").write_text('{"value":"","partition":3}')
+    assert "--repartition" in dmq(system, "produce a --from-json --file in", status=1)
     dmq(system, "produce a --from-json --file in --repartition")
     dmq(system, "produce a --from-json --key k", status=2)
 

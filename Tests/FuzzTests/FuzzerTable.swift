@@ -3,7 +3,7 @@ let allFuzzers: [Fuzzer] =
     commandLineFuzzers + producerFuzzers + recordFuzzers + formatFuzzers + messageFuzzers + settingsFuzzers
     + storeFuzzers + bucketFuzzers + mirrorFuzzers + streamFuzzers + protobufFuzzers + jsonSchemaFuzzers
     + avroFuzzers
-    + registryFuzzers
+    + registryFuzzers + recordFormFuzzers
     + metadataFuzzers + securityFuzzers + keystoreFuzzers + telemetryFuzzers + journalFuzzers
 
 /// Fuzzers with a fault, to show that the harness and libFuzzer catch each kind. Not among `allFuzzers`.

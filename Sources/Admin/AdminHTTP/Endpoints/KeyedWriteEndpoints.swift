@@ -100,7 +100,7 @@ enum KeyedWriteEndpoints {
             if let named, !repartitions {
                 guard named < all.count else {
                     let fault = RecordFault(
-                        "it is for partition \(named), and the topic has \(counted(all.count, "partition")); add "
+                        "it is for partition \(named), and the topic's last is \(all.count - 1); add "
                             + "partitions, or use repartition=true")
                     throw RequestRefusal(fault, record: chosen.count)
                 }
