@@ -12,7 +12,8 @@ extension RecordFilter {
             let batch = try builder.finish(compressor: Compressor())
             let bytes = batch.span.bytes
             var cursor = try RecordCursor(
-                bytes, header: RecordBatchHeader(parsing: bytes), decompressor: Decompressor(maximumByteCount: 1024))
+                bytes, header: RecordBatchHeader(parsing: bytes),
+                decompressor: Decompressor(maximumByteCount: 1024))
             if let view = try cursor.next(), mayMatch(view) { return matches(candidate: record) }
         } catch {
             Issue.record(error)

@@ -7,7 +7,8 @@ internal import TextFormats
 
 /// Search in the records of all partitions of a topic.
 enum SearchEndpoints {
-    private static let text = "text that it contains, also with escapes, in decoded JSON or as a binary number"
+    private static let text =
+        "text that it contains, also with escapes, in decoded JSON or as a binary number"
 
     static let all = [
         Endpoint(

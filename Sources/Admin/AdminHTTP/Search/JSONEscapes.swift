@@ -1,3 +1,5 @@
+internal import RecordForm
+
 /// Resolves the escapes of JSON in text that need not be JSON. What is no valid escape stays as it is.
 enum JSONEscapes {
     static let backslash = UInt8(ascii: "\\")
@@ -52,17 +54,9 @@ enum JSONEscapes {
         else { return nil }
         var unit: UInt32 = 0
         for position in start + 2..<start + 6 {
-            guard let digit = hexDigit(text.byte(at: position)) else { return nil }
+            guard let digit = Hexadecimal.value(text.byte(at: position)) else { return nil }
             unit = unit << 4 | UInt32(digit)
         }
         return unit
-    }
-
-    static func hexDigit(_ byte: UInt8) -> UInt8? {
-        switch Unicode.Scalar(byte) {
-        case "0"..."9": byte & 0x0F
-        case "a"..."f", "A"..."F": byte & 0x0F + 9
-        default: nil
-        }
     }
 }

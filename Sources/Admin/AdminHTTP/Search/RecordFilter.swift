@@ -17,7 +17,8 @@ final class RecordFilter {
     ) {
         self.key = key.map { PartFilter(.key, contains: $0, decoder: decoder) }
         self.value = value.map { PartFilter(.value, contains: $0, decoder: decoder) }
-        let parts = header?.utf8.split(separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
+        let parts = header?.utf8.split(
+            separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
         headerName = parts?.first.map { ByteSearch($0) }
         headerText = parts?.dropFirst().first.flatMap { $0.isEmpty ? nil : SearchText($0) }
         self.lastTimestamp = lastTimestamp ?? .max

@@ -21,7 +21,8 @@ final class SearchText {
         spellings = spaced.map { ByteSearch($0) }
         resolvedSpellings = spellings
         isNumber = text.allSatisfy("-0123456789".utf8.contains)
-        binary = Self.bytes(ofHex: text).map { ByteSearch($0) }
+        let digits = text.starts(with: "0x".utf8) ? String(decoding: text.dropFirst(2), as: UTF8.self) : nil
+        binary = digits.flatMap(Hexadecimal.bytes).map { ByteSearch($0) }
         for spelling in spaced where spelling.contains(JSONEscapes.backslash) {
             let count = JSONEscapes.resolve(spelling.span.bytes, into: &buffer)
             resolvedSpellings.append(ByteSearch(buffer[..<count]))
@@ -66,7 +67,9 @@ final class SearchText {
         // Text without punctuation lies within one name or value.
         let words = text.split(whereSeparator: "\"{}[],:".utf8.contains).map { $0.drop { $0 == Self.space } }
         return words.prefix(Self.wordLimit).filter { word in
-            if word.contains(JSONEscapes.backslash) || ByteSearch(word).isIn(known.span.bytes) { return false }
+            if word.contains(JSONEscapes.backslash) || ByteSearch(word).isIn(known.span.bytes) {
+                return false
+            }
             // Decoders write this character for bytes that are not UTF-8.
             if String(decoding: word, as: UTF8.self).unicodeScalars.contains("\u{FFFD}") { return false }
             return !vocabulary.alphabets.contains { word.allSatisfy($0.utf8.contains) }
@@ -93,13 +96,6 @@ final class SearchText {
             Array(pieces.joined(separator: colon.utf8))
         }
         return [text] + others.filter { $0 != text }
-    }
-
-    private static func bytes(ofHex text: [UInt8]) -> [UInt8]? {
-        let digits = text.dropFirst(2).compactMap(JSONEscapes.hexDigit)
-        guard text.starts(with: "0x".utf8), digits.count == text.count - 2, digits.count.isMultiple(of: 2)
-        else { return nil }
-        return stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
     }
 
     private static func isUTF8(_ bytes: RawSpan) -> Bool {
