@@ -17,6 +17,7 @@ public import TextFormats
 ///
 /// A value that is outside the range of its logical type has the form of the underlying type.
 public struct AvroSchema: ParsedSchema {
+    public let footprint: Footprint
     let types: TypeTable
     let root: TypeIndex
     /// The outermost types of the references, which the canonical form only names.
@@ -29,25 +30,34 @@ public struct AvroSchema: ParsedSchema {
         var referenced: Set<TypeIndex> = []
         for reference in references {
             do throws(Refusal) {
-                referenced.insert(try parser.parse(reference.text))
+                referenced.insert(try parser.add(reference))
             } catch {
                 throw error.schemaError(prefix: "in the reference \(quotedText(reference.name)): ")
             }
         }
         do throws(Refusal) {
             root = try parser.parse(text)
-            types = TypeTable(parser.types)
+            types = parser.types
             try types.checkNesting(from: root, except: referenced)
             if !referenced.isEmpty { try types.checkNesting(from: root, except: []) }
         } catch {
             throw error.schemaError()
         }
         self.referenced = referenced
+        footprint = parser.footprint
         misspelling = parser.misspelling
         textByteCount = references.reduce(text.utf8.count) { $0 + $1.text.utf8.count }
     }
 
-    public func checkAsNew() throws(SchemaError) { if let misspelling { throw misspelling } }
+    public func checkAsNew() throws(SchemaError) {
+        if let misspelling { throw misspelling }
+        var defaults = DefaultCheck(types: types, checksSymbols: false)
+        do throws(Refusal) {
+            try defaults.checkOwnFields()
+        } catch {
+            throw error.schemaError()
+        }
+    }
 
     public func text(_ form: SchemaForm) -> String {
         var printer = SchemaPrinter(
@@ -77,8 +87,9 @@ public struct AvroSchema: ParsedSchema {
         return type.kind == .record ? type.label : nil
     }
 
-    public func validate(_ payload: RawSpan) throws(SchemaError) {
-        var input = PayloadReader(payload)
+    public func validate(_ payload: RawSpan, stepsLeft: inout Int) throws(SchemaError) {
+        var input = PayloadReader(payload, stepLimit: stepsLeft)
+        defer { stepsLeft -= input.steps.spent }
         do throws(Refusal) {
             try input.skip(root, of: types, depth: 0)
             try input.checkEnd()

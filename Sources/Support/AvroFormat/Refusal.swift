@@ -68,7 +68,7 @@ struct Refusal: Error {
 /// Counts work that the size of the input does not bound.
 struct StepAllowance {
     private let limit: Int
-    private var spent = 0
+    private(set) var spent = 0
 
     init(_ limit: Int) { self.limit = limit }
 

@@ -18,6 +18,8 @@ final class Budget {
         stepsLeft = stepCount
     }
 
+    var spent: Int { stepCount - stepsLeft }
+
     func spend(_ steps: Int) throws(SchemaError) {
         stepsLeft -= steps
         if stepsLeft < 0 { throw .beyondLimit("\(task) takes more than the limit of \(stepCount) steps") }

@@ -5,10 +5,11 @@ public import TextFormats
 ///
 /// `format` and the `content` keywords are annotations, as the drafts allow: they refuse no value.
 public struct JSONSchema: ParsedSchema {
+    public let footprint: Footprint
     private let graph: SchemaGraph
 
     public init(_ text: String, references: [ReferencedSchema]) throws(SchemaError) {
-        graph = try SchemaCompiler().compile(text, references: references)
+        (graph, footprint) = try SchemaCompiler.compile(text, references: references)
     }
 
     public func text(_ form: SchemaForm) -> String {
@@ -24,8 +25,10 @@ public struct JSONSchema: ParsedSchema {
 
     public func recordName(of payload: RawSpan) -> String? { graph[.root].json["title"]?.text }
 
-    public func validate(_ payload: RawSpan) throws(SchemaError) {
-        try Validator(graph, byteCount: payload.byteCount).validate(Self.value(of: payload))
+    public func validate(_ payload: RawSpan, stepsLeft: inout Int) throws(SchemaError) {
+        let validator = Validator(graph, byteCount: payload.byteCount, stepLimit: stepsLeft)
+        defer { stepsLeft -= validator.budget.spent }
+        try validator.validate(Self.value(of: payload))
     }
 
     /// JSON can be read without its schema, so a record that violates the schema is shown too.

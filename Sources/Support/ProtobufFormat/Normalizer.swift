@@ -134,11 +134,11 @@ private struct OptionNormalizer {
     private func declaration(of key: Option.Key) -> (Field, TypePool)? {
         guard key.isExtension else { return nil }
         if let symbol = pool.symbols.extensionField(named: key.name, from: scope) {
-            return pool.symbols.extensions[symbol].map { ($0, pool) }
+            return pool.symbols.field(of: symbol).map { ($0, pool) }
         }
         let builtIn = BuiltInFiles.descriptorTypes
         let symbol = builtIn.symbols.extensionField(named: key.name, from: SymbolTable.root)
-        return symbol.flatMap { builtIn.symbols.extensions[$0] }.map { ($0, builtIn) }
+        return symbol.flatMap { builtIn.symbols.field(of: $0) }.map { ($0, builtIn) }
     }
 
     private func qualified(_ key: Option.Key) -> Option.Key {

@@ -3,6 +3,7 @@ public import TextFormats
 
 /// A .proto file with its imports, in the syntax proto2 or proto3.
 public struct ProtobufSchema: ParsedSchema {
+    public let footprint: Footprint
     let file: ProtoFile
     let pool: TypePool
     let linked: LinkedFile
@@ -13,7 +14,10 @@ public struct ProtobufSchema: ParsedSchema {
     public init(_ text: String, references: [ReferencedSchema]) throws(SchemaError) {
         file = try ImportLoader.parse(text)
         canonicalText = try ProtoPrinter.canonical(file)
-        (pool, linked) = try ImportLoader.link(file, references: references)
+        var footprint: Footprint
+        (pool, linked, footprint) = try ImportLoader.link(file, references: references)
+        footprint.ownByteCount += canonicalText.utf8.count
+        self.footprint = footprint
     }
 
     public func text(_ form: SchemaForm) -> String {
@@ -43,7 +47,7 @@ public struct ProtobufSchema: ParsedSchema {
         try indexes.find(name).selector
     }
 
-    public func validate(_ payload: RawSpan) throws(SchemaError) {
+    public func validate(_ payload: RawSpan, stepsLeft: inout Int) throws(SchemaError) {
         let bytes = Span<UInt8>(_bytes: payload)
         let (type, start) = try indexes.read(bytes)
         do {

@@ -7,6 +7,8 @@ public protocol ParsedSchema: Sendable {
     /// - Parameter references: the direct and indirect ones, each once and after those that it uses.
     init(_ text: String, references: [ReferencedSchema]) throws(SchemaError)
 
+    var footprint: Footprint { get }
+
     /// Refuses what other registries hold from earlier times, but no new schema may have.
     func checkAsNew() throws(SchemaError)
 
@@ -27,7 +29,9 @@ public protocol ParsedSchema: Sendable {
     func selector(ofMessage name: String?) throws(SchemaError) -> [UInt8]
 
     /// Checks that all of a payload fits the schema.
-    func validate(_ payload: RawSpan) throws(SchemaError)
+    /// - Parameter stepsLeft: pays for the work that the payload's size does not bound. The check fails when
+    ///   it becomes negative.
+    func validate(_ payload: RawSpan, stepsLeft: inout Int) throws(SchemaError)
 
     /// Writes a payload as one JSON value. After an error, `json` must be discarded.
     func decode(_ payload: RawSpan, into json: inout JSONText) throws(SchemaError)
@@ -41,6 +45,12 @@ extension ParsedSchema {
     public func checkAsNew() throws(SchemaError) {}
 
     public func selector(ofMessage name: String?) throws(SchemaError) -> [UInt8] { [] }
+
+    /// Checks a payload within the limits for one record.
+    public func validate(_ payload: RawSpan) throws(SchemaError) {
+        var stepsLeft = Int.max
+        try validate(payload, stepsLeft: &stepsLeft)
+    }
 
     /// Like `locatingEncode`, for callers that only show the message.
     public func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8] {

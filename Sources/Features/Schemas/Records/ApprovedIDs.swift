@@ -5,6 +5,11 @@ internal import SchemaFormat
 public struct ApprovedIDs: Sendable {
     var keys: Set<SchemaID> = []
     var values: Set<SchemaID> = []
+    /// The decompressed bytes that the lane will still read. Each byte that arrives adds `expansion`, so the
+    /// lane's work grows only with the traffic, and workers get the batches that expand much more.
+    private var credit = ValidationTurn.briefByteCount
+
+    private static let expansion = 32
 
     public init() {}
 
@@ -15,15 +20,22 @@ public struct ApprovedIDs: Sendable {
     }
 
     /// False means only that a `BatchValidation` has to decide.
-    public func cover(_ batches: RawSpan, _ rule: ValidationRule, _ decompressor: Decompressor) -> Bool {
+    public mutating func cover(_ batches: RawSpan, _ rule: ValidationRule, _ decompressor: Decompressor)
+        -> Bool
+    {
         if keys.isEmpty && values.isEmpty { return false }
+        var left = min(credit, ValidationTurn.briefByteCount) + Self.expansion * batches.byteCount
+        defer { credit = left }
         var (keyCheck, valueCheck) = (PartCheck(part: .key, ids: keys), PartCheck(part: .value, ids: values))
         let (checksKeys, checksValues) = (rule.key != nil, rule.value != nil)
         var isCovered = true
         do throws(RecordBatchError) {
             try RecordBatch.forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
+                if left < 0 { isCovered = false }
+                guard isCovered else { return }
                 var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
                 while isCovered, let record = try cursor.next() {
+                    left -= record.byteCount
                     if checksKeys, let key = record.key, !keyCheck.accepts(key, of: record) {
                         isCovered = false
                     }
@@ -33,8 +45,10 @@ public struct ApprovedIDs: Sendable {
                 }
             }
         } catch {
-            return false
+            isCovered = false
         }
+        // The batch may have been decompressed in vain.
+        if !isCovered, left >= 0 { left = -decompressor.maximumByteCount }
         return isCovered
     }
 

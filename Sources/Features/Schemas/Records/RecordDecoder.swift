@@ -18,20 +18,21 @@ public struct RecordDecoder: Sendable {
         do throws(SchemaError) {
             let schema = try fetched.get()
             let parsed = try schema.source.type.parse(schema.source.text, references: schema.references)
-            schemas.add(
-                .success(parsed), for: id,
-                byteCount: schema.source.text.utf8.count + schema.references.byteCount)
+            schemas.add(.success(parsed), for: id, parsed.footprint)
         } catch {
-            schemas.add(.failure(error), for: id, byteCount: 0)
+            schemas.add(.failure(error), for: id, Footprint())
         }
+    }
+
+    /// The schema of an ID that is known.
+    public func schema(_ id: SchemaID) throws(SchemaError) -> any ParsedSchema {
+        guard let schema = try schemas[id]?.get() else { throw .invalidData("schema \(id) is unknown") }
+        return schema
     }
 
     /// Decodes a key or value whose ID is known.
     public func json(of framed: FramedPayload) throws(SchemaError) -> String {
-        guard let schema = try schemas[framed.id]?.get() else {
-            throw .invalidData("schema \(framed.id) is unknown")
-        }
-        return try schema.json(of: framed.payload)
+        try schema(framed.id).json(of: framed.payload)
     }
 }
 
@@ -45,22 +46,13 @@ extension ParsedSchema {
 
     /// Encodes the text of a JSON value.
     public func payload(of json: [UInt8], message: String?) throws(SchemaError) -> [UInt8] {
-        do {
-            return try locatingPayload(of: json, message: message)
-        } catch {
-            throw error.error
-        }
-    }
-
-    /// Encodes the text of a JSON value, or says which of its fields is wrong.
-    public func locatingPayload(of json: [UInt8], message: String?) throws(EncodingFault) -> [UInt8] {
         let value: OrderedJSON
         do throws(JSONError) {
             // A union or a repeated field adds a level to each level of a record.
             value = try OrderedJSON.parse(json, maximumDepth: 2 * SchemaLimits.depth)
         } catch {
-            throw EncodingFault(.invalidData("the value is not JSON: \(error)"))
+            throw .invalidData("the value is not JSON: \(error)")
         }
-        return try locatingEncode(value, message: message)
+        return try encode(value, message: message)
     }
 }

@@ -3,18 +3,40 @@ internal import SchemaFormat
 
 /// The schemas that were parsed lately. All copies of a state share them.
 final class ParsedSchemas: Sendable {
-    fileprivate let cache = Locked(BoundedCache<StoredSchema, Result<any ParsedSchema, SchemaError>>())
+    fileprivate typealias Cache = BoundedCache<StoredSchema, Result<any ParsedSchema, SchemaError>>
+
+    /// They are separate, so that a call that reads many versions does not displace what producers use.
+    fileprivate let ofCalls = Locked(Cache())
+    fileprivate let ofRecords = Locked(Cache(byteLimit: 32 << 20))
 }
 
 extension RegistryState {
     func parsed(_ schema: StoredSchema) throws(SchemaError) -> any ParsedSchema {
-        if let known = parsedSchemas.cache.withLock({ $0[schema] }) { return try known.get() }
+        try parsed(schema, in: parsedSchemas.ofCalls)
+    }
+
+    /// Nil if the schema would have to be parsed, and exceeds `byteLimit` with its references.
+    /// - Parameter byteLimit: is lowered by what is parsed.
+    func parsedForRecords(_ schema: StoredSchema, byteLimit: inout Int) throws(SchemaError) -> (
+        any ParsedSchema
+    )? {
+        if let known = parsedSchemas.ofRecords.withLock({ $0[schema] }) { return try known.get() }
+        byteLimit -= try resolve(schema.source.references).reduce(schema.source.text.utf8.count) {
+            $0 + $1.text.utf8.count
+        }
+        return byteLimit < 0 ? nil : try parsed(schema, in: parsedSchemas.ofRecords)
+    }
+
+    private func parsed(_ schema: StoredSchema, in cache: Locked<ParsedSchemas.Cache>) throws(SchemaError)
+        -> any ParsedSchema
+    {
+        if let known = cache.withLock({ $0[schema] }) { return try known.get() }
         let references = try resolve(schema.source.references)
         let parsed = Result { () throws(SchemaError) -> any ParsedSchema in
             try schema.source.type.parse(schema.source.text, references: references)
         }
-        let byteCount = schema.source.text.utf8.count + references.byteCount
-        parsedSchemas.cache.withLock { $0.add(parsed, for: schema, byteCount: byteCount) }
+        let footprint = (try? parsed.get().footprint) ?? Footprint()
+        cache.withLock { $0.add(parsed, for: schema, footprint) }
         return try parsed.get()
     }
 

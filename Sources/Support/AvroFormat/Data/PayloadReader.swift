@@ -32,9 +32,9 @@ struct PayloadReader: ~Escapable {
     var steps: StepAllowance
 
     @_lifetime(copy payload)
-    init(_ payload: RawSpan) {
+    init(_ payload: RawSpan, stepLimit: Int = .max) {
         input = Span<UInt8>(_bytes: payload)
-        steps = StepAllowance(SchemaLimits.stepCount(forByteCount: payload.byteCount))
+        steps = StepAllowance(min(stepLimit, SchemaLimits.stepCount(forByteCount: payload.byteCount)))
     }
 
     func checkEnd() throws(Refusal) {
@@ -51,7 +51,7 @@ struct PayloadReader: ~Escapable {
     /// Checks a value and passes over it, without allocating.
     mutating func skip(_ index: TypeIndex, of types: TypeTable, depth: Int) throws(Refusal) {
         try beginValue(depth: depth)
-        switch types.kinds[index] {
+        switch types.kind(of: index) {
         case .null: break
         case .boolean: _ = try boolean()
         case .int: _ = try int()
@@ -79,7 +79,7 @@ struct PayloadReader: ~Escapable {
             var items = Items()
             while try hasNext(&items) {
                 do {
-                    if types.kinds[index] == .map { try skipString() }
+                    if types.kind(of: index) == .map { try skipString() }
                     try skip(part, of: types, depth: depth + 1)
                 } catch {
                     throw error.within(.item(items.index))

@@ -71,7 +71,7 @@ struct AvroField: Sendable {
     let name: String
     let type: TypeIndex
     let doc: String?
-    /// It is checked only when it is used, because registries hold schemas with defaults of wrong types.
+    /// It may have a wrong type, because registries hold such schemas from earlier times.
     let defaultValue: OrderedJSON?
     let order: Order
     let aliases: [String]

@@ -18,7 +18,7 @@ enum Resolution {
     static func branch(
         of union: AvroType, in types: TypeTable, for writer: AvroType, steps: inout StepAllowance
     ) throws(Refusal) -> TypeIndex? {
-        if let index = union.indexes[writer.label], types.kinds[union.parts[index]] == writer.kind {
+        if let index = union.indexes[writer.label], types.kind(of: union.parts[index]) == writer.kind {
             return union.parts[index]
         }
         for branch in union.parts {

@@ -23,11 +23,13 @@ struct SchemaComparison {
     private var current = 0
     private var comparedDefinitions: Set<Pair> = []
     private var steps = StepAllowance(SchemaLimits.comparisonStepCount)
+    private var defaults: DefaultCheck
     private var found: [Incompatibility] = []
 
     init(reader: AvroSchema, writer: AvroSchema) {
         readers = reader.types
         writers = writer.types
+        defaults = DefaultCheck(types: readers, checksSymbols: true)
         visits = [Visit(pair: Pair(reader: reader.root, writer: writer.root), parent: nil, step: "")]
     }
 
@@ -78,10 +80,11 @@ struct SchemaComparison {
             try steps.spend(1 + field.aliases.count)
             if let source = Resolution.source(of: field, in: writer) {
                 try enqueue(field.type, writer.parts[source], step: field.name)
-            } else if field.defaultValue == nil {
+            } else if try !defaults.fits(field.defaultValue, field.type) {
+                let lack = field.defaultValue == nil ? "no default" : "a default that does not fit its type"
                 report(
                     "READER_FIELD_MISSING_DEFAULT_VALUE",
-                    "The reader's field \(quotedText(field.name)) has no default, and the writer lacks it.",
+                    "The reader's field \(quotedText(field.name)) has \(lack), and the writer lacks it.",
                     remedy: "Give the field a default in the reader's schema, or an alias if it was renamed, "
                         + "or keep it in the writer's schema.", field: field.name)
             }

@@ -4,9 +4,21 @@ internal import TextFormats
 
 /// Reads the texts of schemas. Each text can use the named types of the earlier ones.
 struct SchemaParser {
-    /// Begins with the primitive types without properties, which all schemas share.
-    private(set) var types: [AvroType] = Self.primitives
+    /// A parsed reference. It fits each schema whose earlier references agree with its `lookUps`.
+    private struct Import {
+        let segment: TypeTable.Segment
+        let root: TypeIndex
+        let named: [AvroName: TypeIndex]
+        let lookUps: [AvroName: TypeIndex?]
+    }
+
+    private(set) var types = TypeTable()
+    private(set) var footprint = Footprint()
+    /// The named types of the current text, and those of the earlier ones.
     private var named: [AvroName: TypeIndex] = [:]
+    private var imported: [AvroName: TypeIndex] = [:]
+    /// What the current text has found, or missed, in `imported`.
+    private var lookUps: [AvroName: TypeIndex?] = [:]
     /// Types that are used before their definition, each with the error in case that none follows.
     private var undefined: [TypeIndex: Refusal] = [:]
     /// The fields around the current type, the outermost first.
@@ -14,7 +26,8 @@ struct SchemaParser {
     /// The first name of the last text that Avro does not allow.
     private(set) var misspelling: SchemaError?
 
-    private static let primitives: [AvroType] = AvroType.Kind.primitives.map { AvroType($0) }
+    /// The meanings of one text that are kept. It has several if schemas give it different references.
+    private static let variantCount = 8
     /// Java drops these attributes from types that have no use for them.
     private static let typeKeys: [String] = [
         "type", "name", "namespace", "doc", "aliases", "fields", "symbols", "size", "items", "values",
@@ -23,9 +36,36 @@ struct SchemaParser {
     /// A record takes three levels of JSON, and a default can be as deep as a record's data.
     private static let jsonDepth = 4 * SchemaLimits.depth
 
+    /// Adds the types of a reference, and returns the outermost one.
+    mutating func add(_ reference: ReferencedSchema) throws(Refusal) -> TypeIndex {
+        let parsed = try load(reference)
+        imported.merge(parsed.named) { first, _ in first }
+        footprint.imports[parsed.segment.types.id] = reference.text.utf8.count
+        return parsed.root
+    }
+
+    private mutating func load(_ reference: ReferencedSchema) throws(Refusal) -> Import {
+        var variant = 0
+        var key: SharedImports.Key { SharedImports.Key(.avro, reference, context: [variant]) }
+        while let known: Import = SharedImports.find(key) {
+            if known.lookUps.allSatisfy({ imported[$0.key] == $0.value }) {
+                types.add(known.segment)
+                return known
+            }
+            if variant == Self.variantCount - 1 { break }
+            variant += 1
+        }
+        let root = try parse(reference.text)
+        let parsed = Import(segment: types.current, root: root, named: named, lookUps: lookUps)
+        SharedImports.keep(parsed, for: key)
+        return parsed
+    }
+
     mutating func parse(_ text: String) throws(Refusal) -> TypeIndex {
         let json = try Self.json(text)
-        misspelling = nil
+        (misspelling, named, lookUps) = (nil, [:], [:])
+        footprint.ownByteCount = text.utf8.count
+        types.beginSegment()
         let root: TypeIndex
         do {
             root = try type(json, in: "", depth: 0)
@@ -69,9 +109,11 @@ struct SchemaParser {
             isBeyondLimit: refusal.isBeyondLimit)
     }
 
-    private mutating func add(_ type: AvroType) -> TypeIndex {
-        types.append(type)
-        return types.count - 1
+    private mutating func find(_ name: AvroName) -> TypeIndex? {
+        if let own = named[name] { return own }
+        let index = imported[name]
+        lookUps[name] = .some(index)
+        return index
     }
 
     // MARK: Types
@@ -90,7 +132,7 @@ struct SchemaParser {
                 branches.append(try type(item, in: namespace, depth: depth + 1))
             }
             let indexes = try Self.indexes(of: branches.map { types[$0].label }, "the union has the type")
-            return add(AvroType(.union, parts: branches, indexes: indexes))
+            return types.append(AvroType(.union, parts: branches, indexes: indexes))
         case .null: throw Refusal("the type null must be written in quotes")
         default: throw Refusal("a type must be a name, an object or a list, not \(quotedText(json.printed))")
         }
@@ -99,8 +141,8 @@ struct SchemaParser {
     private mutating func type(named text: String, in namespace: String) throws(Refusal) -> TypeIndex {
         if let primitive = Self.primitive(text) { return primitive }
         let name = try AvroName(text, in: namespace)
-        if let index = named[name] { return index }
-        if let index = named[try AvroName(text, in: "")] { return index }
+        if let index = find(name) { return index }
+        if let index = find(try AvroName(text, in: "")) { return index }
         let index = reserve(name)
         undefined[index] = located(Refusal(Self.problem(ofUndefined: name)))
         return index
@@ -112,7 +154,7 @@ struct SchemaParser {
                 "the type \(kind.rawValue) needs an object of its own: {\"type\": \"\(kind.rawValue)\", ...}"
         }
         return "neither the schema nor its references define the type \(quotedText(name.full))"
-            + spellingHint(for: name.simple, among: primitives.map(\.label))
+            + spellingHint(for: name.simple, among: TypeTable.primitives.map(\.label))
     }
 
     private static func primitive(_ text: String) -> TypeIndex? {
@@ -132,9 +174,9 @@ struct SchemaParser {
         case .array, .map:
             let json = try attributes.required(kind == .array ? "items" : "values")
             let part = try type(json, in: namespace, depth: depth + 1)
-            return add(
+            return types.append(
                 AvroType(kind, parts: [part], properties: attributes.properties(except: Self.typeKeys)))
-        default: return add(AvroType(kind, properties: attributes.properties(except: Self.typeKeys)))
+        default: return types.append(AvroType(kind, properties: attributes.properties(except: Self.typeKeys)))
         }
     }
 
@@ -142,7 +184,7 @@ struct SchemaParser {
 
     /// Gives a name its index before its type is complete.
     private mutating func reserve(_ name: AvroName) -> TypeIndex {
-        let index = add(AvroType(.null, AvroType.Definition(name: name)))
+        let index = types.append(AvroType(.null, AvroType.Definition(name: name)))
         named[name] = index
         return index
     }
@@ -155,7 +197,7 @@ struct SchemaParser {
         if name.namespace.isEmpty, Self.primitive(name.simple) != nil {
             throw Refusal("\(quotedText(name.simple)) is the name of a primitive type")
         }
-        let earlier = named[name]
+        let earlier = find(name)
         let index = earlier ?? reserve(name)
         let isFirst = earlier == nil || undefined.removeValue(forKey: index) != nil
         let isOutermost = path.isEmpty

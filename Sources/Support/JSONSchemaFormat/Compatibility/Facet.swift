@@ -29,7 +29,9 @@ struct Facet: Hashable {
         return demands.count > 1 ? whole : try whole.facet(demands.first ?? .anything, budget: budget)
     }
 
-    static func == (left: Facet, right: Facet) -> Bool { left.node === right.node && left.kind == right.kind }
+    static func == (left: Facet, right: Facet) -> Bool {
+        left.graph === right.graph && left.node === right.node && left.kind == right.kind
+    }
 
     func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(node)) }
 

@@ -59,7 +59,10 @@ struct ObjectRules {
         let place = reader.facet.place["properties"][name]
         let isRequired = reader.required.contains(name)
         let fallback = reader.facet.node.json["properties"]?[name]?["default"] ?? read.node.json["default"]
-        let canBeMissed = isRequired && fallback == nil && !writer.required.contains(name)
+        let canBeMissed =
+            if isRequired && !writer.required.contains(name) { try !fits(fallback, asProperty: name) } else {
+                false
+            }
         if writer.keywords?.properties[name] != nil {
             if canBeMissed { check.report(.madeRequired(name), at: place) }
             try check.descend(read, written)
@@ -72,6 +75,17 @@ struct ObjectRules {
         } else if check.isStrict && !canBeMissed && read.kind != .anything && !hasPatterns(writer) {
             check.report(.propertyAddedToOpen(name, read, isRequired: isRequired), at: place)
         }
+    }
+
+    /// A default that the reader itself refuses cannot stand in for a property. One that cannot be checked
+    /// counts.
+    private func fits(_ fallback: OrderedJSON?, asProperty name: String) throws(SchemaError) -> Bool {
+        guard let fallback, let id = reader.keywords?.properties[name] else { return false }
+        let byteCount = fallback.printed.utf8.count
+        let validator = Validator(reader.facet.graph, byteCount: byteCount)
+        let fits = try? validator.matches(fallback, id)
+        try check.budget.spend(validator.budget.spent + byteCount / 16)
+        return fits ?? true
     }
 
     /// Confluent's registry does not count an object with `patternProperties` as open.

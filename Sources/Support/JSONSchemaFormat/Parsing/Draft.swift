@@ -1,5 +1,5 @@
 /// The editions of JSON Schema.
-enum Draft: Comparable {
+enum Draft: Comparable, CaseIterable {
     case draft4, draft6, draft7, draft2019, draft2020
 
     /// The draft with this address of its meta-schema.

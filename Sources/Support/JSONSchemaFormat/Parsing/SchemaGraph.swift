@@ -1,3 +1,5 @@
+internal import SchemaFormat
+
 /// The number of a subschema. Subschemas name each other by numbers, so that recursion retains no memory.
 struct NodeID: Hashable {
     static let root = NodeID(index: 0)
@@ -14,12 +16,15 @@ struct Link {
 
 /// All subschemas of a schema and of its references.
 final class SchemaGraph: Sendable {
-    private let nodes: [SchemaNode]
-    let links: [Link]
-    /// The dynamic anchors of each resource. A `$recursiveAnchor` has the empty name.
-    let dynamicAnchors: [NameDictionary<NodeID>]
+    private let nodes: SegmentedArray<SchemaNode>
+    let links: SegmentedArray<Link>
+    /// The dynamic anchors of each resource that has any. A `$recursiveAnchor` has the empty name.
+    let dynamicAnchors: [Int: NameDictionary<NodeID>]
 
-    init(nodes: [SchemaNode], links: [Link], dynamicAnchors: [NameDictionary<NodeID>]) {
+    init(
+        nodes: SegmentedArray<SchemaNode>, links: SegmentedArray<Link>,
+        dynamicAnchors: [Int: NameDictionary<NodeID>]
+    ) {
         self.nodes = nodes
         self.links = links
         self.dynamicAnchors = dynamicAnchors

@@ -6,7 +6,7 @@ final class SchemaNode: Sendable {
     let json: OrderedJSON
     let place: Place
     let draft: Draft
-    /// An index of `SchemaGraph.dynamicAnchors`.
+    /// A key of `SchemaGraph.dynamicAnchors`.
     let resource: Int
     /// Indexes of `SchemaGraph.links`.
     let links: [Int]

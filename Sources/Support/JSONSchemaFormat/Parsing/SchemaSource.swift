@@ -11,6 +11,7 @@ final class SchemaSource {
     /// Set if the value is used as a schema.
     var id: NodeID?
     private var children: NameDictionary<SchemaSource> = [:]
+    private(set) var isFrozen = false
 
     init(_ json: OrderedJSON, at place: Place, draft: Draft, resource: Int) {
         self.json = json
@@ -24,6 +25,7 @@ final class SchemaSource {
 
     /// A field of an object, or an item of an array.
     subscript(key: String) -> SchemaSource? {
+        if isFrozen { return children[key] }
         guard let items = json.array else { return json[key].map { child($0, named: key) } }
         guard let index = Int(key), items.indices.contains(index), String(index) == key else { return nil }
         return child(items[index], named: key)
@@ -38,11 +40,20 @@ final class SchemaSource {
         return child
     }
 
+    /// Ends all changes, so that threads can share the value. Only the ways to subschemas are kept.
+    func freeze() {
+        for child in children.values { child.freeze() }
+        children = children.filter { $0.value.id != nil || !$0.value.children.isEmpty }
+        isFrozen = true
+    }
+
     /// Follows a JSON pointer (RFC 6901).
     func descendant(at pointer: String) -> SchemaSource? {
         let parts = pointer.unicodeScalars.split(separator: "/", omittingEmptySubsequences: false)
         let keys = parts.dropFirst().map(Self.unescaped)
         if let found = keys.reduce(self, { $0?[$1] }) { return found }
+        // The place may exist although it was not kept.
+        if isFrozen, json["$defs"] != nil { return nil }
         // Confluent's registry finds the entries of `definitions` under `$defs` too.
         return keys.first == "$defs" ? keys.dropFirst().reduce(self["definitions"]) { $0?[$1] } : nil
     }

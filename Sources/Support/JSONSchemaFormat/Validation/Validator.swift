@@ -21,11 +21,11 @@ final class Validator {
 
     var faultPath: [String] { path.reversed() + (member.map { [$0] } ?? []) }
 
-    init(_ graph: SchemaGraph, byteCount: Int) {
+    init(_ graph: SchemaGraph, byteCount: Int, stepLimit: Int = .max) {
         self.graph = graph
         // Also a short value can meet hundreds of alternatives, or a pattern that takes quadratic time.
         let stepCount = SchemaLimits.stepCount(forByteCount: byteCount) + 2_000 * min(byteCount, 1_000)
-        budget = Budget(for: "checking the record", stepCount: stepCount)
+        budget = Budget(for: "checking the record", stepCount: min(stepCount, stepLimit))
     }
 
     func validate(_ value: OrderedJSON) throws(SchemaError) {
@@ -52,7 +52,7 @@ final class Validator {
             case .object: node.objects?.unevaluated
             default: nil
             }
-        let widensScope = !graph.dynamicAnchors[node.resource].isEmpty && dynamicScope.last != node.resource
+        let widensScope = graph.dynamicAnchors[node.resource] != nil && dynamicScope.last != node.resource
         if unevaluated != nil { tracksEvaluation = true }
         if widensScope { dynamicScope.append(node.resource) }
 
@@ -125,7 +125,7 @@ final class Validator {
         guard let anchor = link.dynamicAnchor else { return link.target }
         for resource in dynamicScope {
             try budget.spend(reading: anchor)
-            if let target = graph.dynamicAnchors[resource][anchor] { return target }
+            if let target = graph.dynamicAnchors[resource]?[anchor] { return target }
         }
         return link.target
     }

@@ -195,7 +195,9 @@ extension OrderedJSON {
 
     fileprivate func dottedName(_ key: String) throws(SchemaError) -> String {
         let name = self[key]?.text ?? ""
-        if !name.isEmpty, !name.hasSuffix("."), Spelling.parts(name).allSatisfy(Spelling.isIdentifier) {
+        if !name.isEmpty, !name.hasSuffix("."),
+            Spelling.parts(name).joined().utf8.allSatisfy(Spelling.isWordPart)
+        {
             return name
         }
         let owner = quotedText(self["name"]?.text ?? "")

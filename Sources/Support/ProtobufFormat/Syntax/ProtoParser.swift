@@ -52,7 +52,7 @@ struct ProtoParser {
 
     private mutating func packageName() throws(SchemaError) -> String {
         try tokens.expect("package")
-        guard tokens.kind == .identifier else { throw tokens.unexpected("a name") }
+        if tokens.text.hasPrefix(".") { throw tokens.unexpected("a name") }
         let name = try tokens.dottedName()
         try tokens.place.checkNesting(Spelling.parts(name).count, of: "packages")
         try tokens.expect(";")

@@ -8,8 +8,12 @@ enum Spelling {
         isCapital(byte & ~0x20) || isDigit(byte) || byte == UInt8(ascii: "_")
     }
 
+    /// Unlike protoc, Confluent's parser allows hyphens in names.
+    static func isWordPart(_ byte: UInt8) -> Bool { isNamePart(byte) || byte == UInt8(ascii: "-") }
+
     static func isIdentifier(_ text: String) -> Bool {
-        text.utf8.first.map(isDigit) == false && text.utf8.allSatisfy(isNamePart)
+        guard let first = text.utf8.first else { return false }
+        return isNamePart(first) && !isDigit(first) && text.utf8.allSatisfy(isWordPart)
     }
 
     /// The parts between the dots of a name.

@@ -36,6 +36,7 @@ struct Tokens {
 
     private let bytes: [UInt8]
     private let hasPlaces: Bool
+    private var start = 0
     private var position = 0
     private var reached = Place(line: 1, column: 1)
 
@@ -71,15 +72,36 @@ struct Tokens {
 
     mutating func identifier() throws(SchemaError) -> String {
         guard kind == .identifier else { throw unexpected("a name") }
-        return try advance()
+        return try word()
     }
 
-    /// Takes a name with dots, which may also begin with one.
+    /// Takes a name with dots, which may also begin with one. Its parts may begin with digits or hyphens,
+    /// because connectors name packages after databases and tables.
     mutating func dottedName() throws(SchemaError) -> String {
-        var name = try accept(".") ? "." : ""
-        name += try identifier()
-        while try accept(".") { name += try "." + identifier() }
+        var name = try acceptDot() ? "." : ""
+        name += try word()
+        while try acceptDot() { name += try "." + word() }
         return name
+    }
+
+    private mutating func acceptDot() throws(SchemaError) -> Bool {
+        guard text.hasPrefix(".") else { return false }
+        _ = try take(byteCount: 1)
+        return true
+    }
+
+    private mutating func word() throws(SchemaError) -> String {
+        let count = bytes[start...].prefix(while: Spelling.isWordPart).count
+        guard count > 0 else { throw unexpected("a name") }
+        return try take(byteCount: count)
+    }
+
+    /// Takes ASCII characters from the beginning of the token, wherever the scanner has ended it.
+    private mutating func take(byteCount: Int) throws(SchemaError) -> String {
+        reached.column += start + byteCount - position
+        position = start + byteCount
+        text = String(decoding: bytes[start..<position], as: UTF8.self)
+        return try advance()
     }
 
     mutating func integer(in bounds: ClosedRange<Int>) throws(SchemaError) -> Int {
@@ -113,7 +135,8 @@ struct Tokens {
     mutating func advance() throws(SchemaError) -> String {
         try skipLayout()
         if hasPlaces { place = reached }
-        let (previous, start) = (text, position)
+        let previous = text
+        start = position
         kind = try scanToken()
         text = String(decoding: bytes[start..<position], as: UTF8.self)
         return previous
@@ -160,14 +183,17 @@ struct Tokens {
     private mutating func scanToken() throws(SchemaError) -> Kind {
         if isAtEnd { return .end }
         if Spelling.isDigit(byte(sees(".") ? 1 : 0)) {
-            while Spelling.isNamePart(byte()) || sees(".") {
+            // Ending at a second dot keeps a name such as 1.2.3 from being scanned again for each part.
+            var hasDot = false
+            while Spelling.isNamePart(byte()) || (sees(".") && !exchange(&hasDot, with: true)) {
                 if sees("e") || sees("E"), sees("+", 1) || sees("-", 1) { step() }
                 step()
             }
             return .number
         }
         if Spelling.isNamePart(byte()) {
-            while Spelling.isNamePart(byte()) { step() }
+            // A hyphen before a digit may be a sign, as in `to-1`. Where a name is due, `word` reads on.
+            while Spelling.isWordPart(byte()), !(sees("-") && Spelling.isDigit(byte(1))) { step() }
             return .identifier
         }
         let first = Unicode.Scalar(byte())

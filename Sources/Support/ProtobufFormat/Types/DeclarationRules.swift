@@ -2,13 +2,13 @@ internal import Base
 internal import SchemaFormat
 
 /// The checks of protoc for single declarations. Options are only checked if they affect records: like
-/// Confluent's registry, dmq keeps the others without needing their declarations.
+/// Confluent's registry, dmq keeps the others without needing their declarations. Fields may have the same
+/// name in JSON, as those that its converter makes of the columns `line_1` and `line1`.
 enum DeclarationRules {
-    static func check(_ message: MessageDeclaration, isProto3: Bool) throws(SchemaError) {
+    static func check(_ message: MessageDeclaration) throws(SchemaError) {
         let excluded = try NumberRanges(message.reserved + message.extensionRanges)
         let reservedNames = NameSet(message.reserved.flatMap(\.names))
         var numbers: [Int: String] = [:]
-        var jsonNames: NameDictionary<String> = [:]
         for (field, _) in message.allFields {
             try field.check(!reservedNames.contains(field.name), "has a reserved name")
             try field.check(
@@ -16,10 +16,6 @@ enum DeclarationRules {
                 "has the number \(field.number), which is reserved or in an extension range")
             if let other = numbers.updateValue(field.name, forKey: field.number) {
                 throw field.error("has the number \(field.number), like \(quotedText(other))")
-            }
-            let jsonName = field.jsonName ?? Spelling.camelCase(field.name)
-            if isProto3, let other = jsonNames.updateValue(field.name, forKey: jsonName) {
-                throw field.error("has the same name in JSON as \(quotedText(other))")
             }
         }
         try message.place.check(

@@ -4,7 +4,9 @@ internal import TextFormats
 
 /// A file whose names are resolved.
 struct LinkedFile {
-    /// The scope of its package.
+    /// The ID of its segments in a pool.
+    let id: Int
+    /// The scope of its package, in the pool that it was linked in.
     let scope: Int
     /// The messages that the first message index selects from.
     var messages: [Int]
@@ -14,6 +16,15 @@ struct LinkedFile {
 
 /// Links a file after its imports, which come from the references or are built in.
 struct ImportLoader {
+    private struct LinkedImport {
+        let statements: [ProtoFile.Import]
+        /// The files that the statements stood for.
+        let importIDs: [Int]
+        let file: LinkedFile
+        let types: Linker.FileTypes
+    }
+
+    private var footprint = Footprint()
     private let references: NameDictionary<String>
     private var linker = Linker()
     private var importedFileCount = 0
@@ -22,12 +33,14 @@ struct ImportLoader {
     private var chain: [String] = []
 
     static func link(_ file: ProtoFile, references: [ReferencedSchema]) throws(SchemaError) -> (
-        TypePool, LinkedFile
+        TypePool, LinkedFile, Footprint
     ) {
         var loader = ImportLoader(references: NameDictionary(references.map { ($0.name, $0.text) }) { $1 })
         do {
-            let linked = try loader.link(file)
-            return (loader.linker.completedPool(), linked)
+            let linked = try loader.link(file, imports: loader.load(file.distinctImports))
+            let pool = loader.linker.completedPool()
+            loader.footprint.ownByteCount = loader.linker.copiedByteCount
+            return (pool, linked, loader.footprint)
         } catch {
             guard let path = loader.chain.last else { throw error }
             let reason = "in the import \(quotedText(path)), \(error)"
@@ -49,24 +62,30 @@ struct ImportLoader {
         return try ProtoParser.parse(ProtoPrinter.canonical(DescriptorReader.read(bytes)), hasPlaces: false)
     }
 
-    private mutating func link(_ file: ProtoFile) throws(SchemaError) -> LinkedFile {
-        var visible: Set<Int> = []
-        var exported: Set<Int> = []
-        var forwarded: [LinkedFile] = []
-        for statement in file.distinctImports {
+    private mutating func load(_ statements: [ProtoFile.Import]) throws(SchemaError) -> [LinkedFile] {
+        try statements.map { statement throws(SchemaError) in
             let imported = try load(statement)
             importedFileCount += imported.exportedFiles.count
             guard importedFileCount <= ProtobufLimits.importedFileCount else {
                 throw statement.place.beyondLimit(
                     "files are imported more than \(ProtobufLimits.importedFileCount) times in all")
             }
+            return imported
+        }
+    }
+
+    private mutating func link(_ file: ProtoFile, imports: [LinkedFile]) throws(SchemaError) -> LinkedFile {
+        var visible: Set<Int> = []
+        var exported: Set<Int> = []
+        var forwarded: [LinkedFile] = []
+        for (statement, imported) in zip(file.distinctImports, imports) {
             visible.formUnion(imported.exportedFiles)
             guard statement.kind == .exported else { continue }
             exported.formUnion(imported.exportedFiles)
             forwarded.append(imported)
         }
         var linked = try linker.link(file, importing: visible)
-        linked.exportedFiles = exported.union([loaded.count])
+        linked.exportedFiles = exported.union([linked.id])
         // Confluent's serializers let a file with nothing but one public import stand for the imported one.
         if linked.messages.isEmpty, file.members.enums.isEmpty, forwarded.count == 1 {
             linked.messages = forwarded[0].messages
@@ -86,9 +105,32 @@ struct ImportLoader {
                 "the import \(quotedText(path)) is neither built in nor the name of a reference")
         }
         chain.append(path)
-        let linked = try link(Self.parse(text))
+        let linked = try load(ReferencedSchema(name: path, text: text))
+        footprint.imports[linked.id] = text.utf8.count
         chain.removeLast()
         loaded[path] = linked
+        return linked
+    }
+
+    /// A text is linked once for each combination of the files that it imports.
+    private mutating func load(_ reference: ReferencedSchema) throws(SchemaError) -> LinkedFile {
+        let firstKey = SharedImports.Key(.protobuf, reference, context: [])
+        let first: LinkedImport? = SharedImports.find(firstKey)
+        let file = first == nil ? try Self.parse(reference.text) : nil
+        let statements: [ProtoFile.Import] = first?.statements ?? file?.distinctImports ?? []
+        let imports = try load(statements)
+        let ids = imports.map(\.id)
+        let isFirst = first == nil || first?.importIDs == ids
+        let key = isFirst ? firstKey : SharedImports.Key(.protobuf, reference, context: ids)
+        if let known: LinkedImport = isFirst ? first : SharedImports.find(key) {
+            try linker.add(known.types)
+            return known.file
+        }
+        let parsed = if let file { file } else { try Self.parse(reference.text) }
+        let linked = try link(parsed, imports: imports)
+        SharedImports.keep(
+            LinkedImport(statements: statements, importIDs: ids, file: linked, types: linker.current),
+            for: key)
         return linked
     }
 }

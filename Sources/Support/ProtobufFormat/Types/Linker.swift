@@ -3,31 +3,77 @@ internal import SchemaFormat
 
 /// Adds files to a pool in two passes: it declares all names, and then resolves the types of the fields.
 struct Linker {
+    /// A field that a file adds to a message.
+    typealias Extension = (target: Int, field: Field)
+
+    /// What a file adds to a pool. It fits each pool that has the file's imports.
+    struct FileTypes {
+        let messages: SegmentedArray<MessageType>.Segment
+        let enums: SegmentedArray<EnumType>.Segment
+        let symbols: SymbolTable.FileSymbols
+        let extensions: [Extension]
+    }
+
     private var pool = TypePool()
     private var isProto3 = false
     private var package = ""
     /// The numbers of the current file's extensions, by the messages that they extend.
     private var ownExtensions: [Int: Set<Int>] = [:]
-    private var allExtensions: [Int: Set<Int>] = [:]
+    /// The extensions of each file. They are applied last, because other pools share the messages.
+    private var extensions: [[Extension]] = []
+    private var copiedFieldCount = 0
+
+    /// The file that was linked last.
+    var current: FileTypes {
+        FileTypes(
+            messages: pool.messages.current, enums: pool.enums.current, symbols: pool.symbols.current,
+            extensions: extensions.last ?? [])
+    }
+
+    /// What the completed pool has copied from its imports, in the unit of `Footprint`.
+    var copiedByteCount: Int { 16 * copiedFieldCount + 4 * pool.symbols.copiedCount }
+
+    mutating func add(_ file: FileTypes) throws(SchemaError) {
+        pool.messages.add(file.messages)
+        pool.enums.add(file.enums)
+        try pool.symbols.add(file.symbols)
+        extensions.append(file.extensions)
+    }
 
     mutating func link(_ file: ProtoFile, importing files: Set<Int>) throws(SchemaError) -> LinkedFile {
         isProto3 = file.syntax == .proto3
         package = file.package
         ownExtensions = [:]
-        let scope = try pool.symbols.beginFile(package: package, importing: files)
+        extensions.append([])
+        let id = SharedImports.newID()
+        pool.messages.beginSegment(id: id)
+        pool.enums.beginSegment(id: id)
+        let scope = try pool.symbols.beginFile(id, package: package, importing: files)
         let messages = file.members.allMessages()
         let indexes = try declare(messages, file.members, in: scope)
         try define(messages, at: indexes, file.members, in: scope)
         for service in file.services { try link(service, in: scope) }
-        return LinkedFile(scope: scope, messages: indexes)
+        for index in pool.messages.current.indices { complete(index) }
+        return LinkedFile(id: id, scope: scope, messages: indexes)
     }
 
     mutating func completedPool() -> TypePool {
-        for index in pool.messages.indices { pool.messages[index].indexFields() }
-        for index in pool.messages.indices {
-            pool.messages[index].wellKnown = WellKnownType(pool.messages[index], in: pool)
+        var numbers: [Int: Set<Int>] = [:]
+        // Unrelated files may choose the same number, which protoc only warns about.
+        for (target, field) in extensions.joined()
+        where numbers[target, default: []].insert(field.number).inserted {
+            pool.messages[target].fields.append(field)
+        }
+        for target in numbers.keys {
+            complete(target)
+            copiedFieldCount += pool.messages[target].fields.count
         }
         return pool
+    }
+
+    private mutating func complete(_ message: Int) {
+        pool.messages[message].indexFields()
+        pool.messages[message].wellKnown = WellKnownType(pool.messages[message], in: pool)
     }
 
     // MARK: Declaring names
@@ -45,7 +91,7 @@ struct Linker {
     }
 
     private mutating func declare(_ message: MessageDeclaration, in outer: Int) throws(SchemaError) -> Int {
-        let index = pool.messages.count
+        let index = pool.messages.nextIndex
         let scope = try pool.symbols.declare(
             message.name, as: .type(.message(index)), in: outer, at: message.place)
         for (field, _) in message.allFields {
@@ -54,7 +100,7 @@ struct Linker {
         for oneof in message.oneofs {
             try pool.symbols.declare(oneof.name, as: .other, in: scope, at: oneof.place)
         }
-        try DeclarationRules.check(message, isProto3: isProto3)
+        try DeclarationRules.check(message)
         let fullName = pool.symbols.fullName(of: scope)
         pool.messages.append(
             MessageType(
@@ -70,11 +116,12 @@ struct Linker {
     private mutating func declare(_ declaration: EnumDeclaration, in scope: Int) throws(SchemaError) {
         try DeclarationRules.check(declaration, isProto3: isProto3)
         let symbol = try pool.symbols.declare(
-            declaration.name, as: .type(.enumeration(pool.enums.count)), in: scope, at: declaration.place)
+            declaration.name, as: .type(.enumeration(pool.enums.nextIndex)), in: scope, at: declaration.place)
         var type = EnumType(fullName: pool.symbols.fullName(of: symbol), isClosed: !isProto3)
         for constant in declaration.constants {
-            // As in C++, constants belong to the scope around their enum.
-            try pool.symbols.declare(constant.name, as: .other, in: scope, at: constant.place)
+            // protoc puts constants into the scope around their enum. Java does not, so Confluent's converter
+            // writes enums side by side that have the same constant.
+            try pool.symbols.declare(constant.name, as: .other, in: symbol, at: constant.place)
             let number = Int32(constant.number)
             type.numbers[constant.name] = number
             if type.names[number] == nil { type.names[number] = constant.name }
@@ -124,11 +171,8 @@ struct Linker {
             field.name = "[\(pool.symbols.fullName(of: symbol))]"
             field.jsonName = field.name
             field.hasPresence = true
-            pool.symbols.extensions[symbol] = field
-            // Unrelated files may choose the same number, which protoc only warns about.
-            if allExtensions[target, default: []].insert(number).inserted {
-                pool.messages[target].fields.append(field)
-            }
+            pool.symbols.define(symbol, as: field)
+            extensions[extensions.count - 1].append((target, field))
         }
     }
 
@@ -153,7 +197,7 @@ struct Linker {
     {
         guard !isProto3, let index = type.message, let name = Spelling.parts(field.typeName).last,
             name.lowercased() == field.name, name.utf8.prefix(1).allSatisfy(Spelling.isCapital),
-            let sibling = pool.symbols[scope].children[name], pool.symbols[sibling].type == type
+            let sibling = pool.symbols.child(name, of: scope), pool.symbols[sibling].type == type
         else { throw field.error("is delimited, which needs proto2 and a message of its name beside it") }
         return .group(index)
     }

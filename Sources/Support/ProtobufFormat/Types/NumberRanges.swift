@@ -21,16 +21,3 @@ struct NumberRanges {
         return index < ranges.count && ranges[index].contains(number)
     }
 }
-
-extension Range<Int> {
-    /// The number from which on a condition holds, or the upper bound.
-    @inline(__always)
-    func firstByBisection(where holds: (Int) -> Bool) -> Int {
-        var (low, high) = (lowerBound, upperBound)
-        while low < high {
-            let middle = (low + high) / 2
-            if holds(middle) { high = middle } else { low = middle + 1 }
-        }
-        return low
-    }
-}

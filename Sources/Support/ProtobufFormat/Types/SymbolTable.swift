@@ -14,7 +14,8 @@ struct SymbolTable {
     struct Symbol {
         let kind: Kind
         let name: String
-        let parent: Int
+        /// Nil for the package of its file, whose scope differs from table to table.
+        let parent: Int?
         /// The first file that declares the symbol. Only a package can have several.
         let file: Int
         var children: NameDictionary<Int> = [:]
@@ -22,44 +23,107 @@ struct SymbolTable {
         var type: FieldType? { if case .type(let type) = kind { type } else { nil } }
     }
 
+    /// The symbols of one file, which tables share.
+    struct FileSymbols {
+        let package: String
+        let segment: SegmentedArray<Symbol>.Segment
+        let outermost: NameDictionary<Int>
+        let extensions: [Int: Field]
+    }
+
     static let root = 0
 
-    private var symbols = [Symbol(kind: .package, name: "", parent: root, file: 0)]
-    /// The declarations of extensions by their symbols, for the options that use them.
-    var extensions: [Int: Field] = [:]
+    /// A package copies the names of small files, and of all files after these, to keep lookups short.
+    private static let layerCount = 8
+    private static let smallFileNameCount = 16
+
+    private var symbols = SegmentedArray<Symbol>()
+    /// A package's scope is its negated index here. Its layers are the `outermost` names of large imports.
+    private var packageSymbols: [(symbol: Symbol, layers: [NameDictionary<Int>])] = [
+        (Symbol(kind: .package, name: "", parent: root, file: 0), [])
+    ]
+    /// For each file, the declarations of extensions by their symbols, for the options that use them.
+    private var extensions: [Int: [Int: Field]] = [:]
+    /// For each file its package and the packages around that.
+    private var packages: [Int: [Int]] = [:]
     private var file = 0
+    private var package = ""
+    private var outermost: NameDictionary<Int> = [:]
     private var visibleFiles: Set<Int> = []
     private var visiblePackages: Set<Int> = []
-    /// For each file its package and the packages around that.
-    private var packages: [[Int]] = []
 
-    subscript(index: Int) -> Symbol { symbols[index] }
+    subscript(index: Int) -> Symbol { index > 0 ? symbols[index] : packageSymbols[-index].symbol }
+
+    var current: FileSymbols {
+        FileSymbols(
+            package: package, segment: symbols.current, outermost: outermost,
+            extensions: extensions[file] ?? [:])
+    }
+
+    /// The names in packages that this table does not share.
+    var copiedCount: Int { packageSymbols.reduce(0) { $0 + $1.symbol.children.count } }
 
     /// Begins the next file, and returns its scope. Lookups then find only its symbols and imported ones.
-    mutating func beginFile(package: String, importing files: Set<Int>) throws(SchemaError) -> Int {
-        file = packages.count
+    mutating func beginFile(_ id: Int, package: String, importing files: Set<Int>) throws(SchemaError) -> Int
+    {
+        symbols.beginSegment(id: id)
+        (self.package, outermost) = (package, [:])
+        let scope = try declare(package: package, of: id)
+        visibleFiles = files.union([id])
+        visiblePackages = Set(visibleFiles.lazy.flatMap { [packages] in packages[$0] ?? [] })
+        return scope
+    }
+
+    /// Adds a file that was linked in another table.
+    mutating func add(_ other: FileSymbols) throws(SchemaError) {
+        symbols.add(other.segment)
+        let scope = try declare(package: other.package, of: other.segment.id)
+        if !other.extensions.isEmpty { extensions[file] = other.extensions }
+        if let existing = other.outermost.compactMap({ child($0.key, of: scope) }).min() {
+            throw repetition(of: existing, at: .unknown)
+        }
+        if other.outermost.count > Self.smallFileNameCount,
+            packageSymbols[-scope].layers.count < Self.layerCount
+        {
+            packageSymbols[-scope].layers.append(other.outermost)
+        } else {
+            for (name, index) in other.outermost { packageSymbols[-scope].symbol.children[name] = index }
+        }
+    }
+
+    private mutating func declare(package: String, of id: Int) throws(SchemaError) -> Int {
+        file = id
         var scopes: [Int] = []
         for part in Spelling.parts(package) {
             scopes.append(try declare(part, as: .package, in: scopes.last ?? Self.root, at: .unknown))
         }
-        packages.append(scopes)
-        visibleFiles = files.union([file])
-        visiblePackages = Set(visibleFiles.lazy.flatMap { [packages] in packages[$0] })
+        packages[id] = scopes
         return scopes.last ?? Self.root
+    }
+
+    private func repetition(of existing: Int, at place: Place) -> SchemaError {
+        let origin = self[existing].file == file ? "" : " in an imported file"
+        return place.error("\(quotedText(fullName(of: existing))) is already defined\(origin)")
     }
 
     @discardableResult
     mutating func declare(_ name: String, as kind: Kind, in scope: Int, at place: Place) throws(SchemaError)
         -> Int
     {
-        if let existing = symbols[scope].children[name] {
-            if kind == .package, symbols[existing].kind == .package { return existing }
-            let origin = symbols[existing].file == file ? "" : " in an imported file"
-            throw place.error("\(quotedText(fullName(of: existing))) is already defined\(origin)")
+        if let existing = child(name, of: scope) {
+            if kind == .package, self[existing].kind == .package { return existing }
+            throw repetition(of: existing, at: place)
         }
-        let index = symbols.count
-        symbols[scope].children[name] = index
-        symbols.append(Symbol(kind: kind, name: name, parent: scope, file: file))
+        let isOutermost = kind != .package && scope <= 0
+        let index = kind == .package ? -packageSymbols.count : symbols.nextIndex
+        let symbol = Symbol(kind: kind, name: name, parent: isOutermost ? nil : scope, file: file)
+        if kind == .package { packageSymbols.append((symbol, [])) } else { symbols.append(symbol) }
+        if isOutermost { outermost[name] = index }
+        if scope > 0 {
+            symbols[scope].children[name] = index
+        } else {
+            packageSymbols[-scope].symbol.children[name] = index
+        }
         guard (kind == .other ? name : fullName(of: index)).utf8.count <= ProtobufLimits.nameByteCount else {
             throw place.beyondLimit(
                 "the full name of \(quotedText(name)) has more than \(ProtobufLimits.nameByteCount) bytes")
@@ -67,24 +131,38 @@ struct SymbolTable {
         return index
     }
 
+    mutating func define(_ symbol: Int, as field: Field) { extensions[file, default: [:]][symbol] = field }
+
+    /// The declaration of an extension.
+    func field(of symbol: Int) -> Field? { extensions[self[symbol].file]?[symbol] }
+
+    func child(_ name: String, of scope: Int) -> Int? {
+        if let index = self[scope].children[name] { return index }
+        return scope > 0 ? nil : packageSymbols[-scope].layers.lazy.compactMap { $0[name] }.first
+    }
+
+    private func parent(of index: Int) -> Int {
+        self[index].parent ?? packages[self[index].file]?.last ?? Self.root
+    }
+
     func fullName(of index: Int) -> String {
-        let symbol = symbols[index]
-        return symbol.parent == Self.root ? symbol.name : "\(fullName(of: symbol.parent)).\(symbol.name)"
+        let (name, parent) = (self[index].name, parent(of: index))
+        return parent == Self.root ? name : "\(fullName(of: parent)).\(name)"
     }
 
     /// The symbol of a name that has been declared in a scope.
     func declared(_ name: String, in scope: Int) -> Int {
-        guard let index = symbols[scope].children[name] else { invariantFailed("\(name) was not declared") }
+        guard let index = child(name, of: scope) else { invariantFailed("\(name) was not declared") }
         return index
     }
 
     func descendant(_ parts: some Sequence<String>, of scope: Int) -> Int? {
-        parts.reduce(scope) { (outer: Int?, part) in outer.flatMap { symbols[$0].children[part] } }
+        parts.reduce(scope) { (outer: Int?, part) in outer.flatMap { child(part, of: $0) } }
     }
 
     func type(named name: String, from scope: Int) -> FieldType? {
         if let scalar = ScalarType(rawValue: name) { return .scalar(scalar) }
-        return find(name, from: scope) { $0.type != nil }.flatMap { symbols[$0].type }
+        return find(name, from: scope) { $0.type != nil }.flatMap { self[$0].type }
     }
 
     /// The type of a name that the linker has accepted.
@@ -103,20 +181,20 @@ struct SymbolTable {
         let parts = Spelling.parts(name)
         var scope = name.hasPrefix(".") ? Self.root : start
         while true {
-            if let first = symbols[scope].children[parts[0]], isVisible(first) {
+            if let first = child(parts[0], of: scope), isVisible(first) {
                 if parts.count == 1 {
-                    if fits(symbols[first]) { return first }
-                } else if symbols[first].kind == .package || symbols[first].type != nil {
+                    if fits(self[first]) { return first }
+                } else if self[first].kind == .package || self[first].type != nil {
                     guard let found = descendant(parts, of: scope), isVisible(found) else { return nil }
-                    return fits(symbols[found]) ? found : nil
+                    return fits(self[found]) ? found : nil
                 }
             }
             if scope == Self.root { return nil }
-            scope = symbols[scope].parent
+            scope = parent(of: scope)
         }
     }
 
     private func isVisible(_ index: Int) -> Bool {
-        visibleFiles.contains(symbols[index].file) || visiblePackages.contains(index)
+        visibleFiles.contains(self[index].file) || visiblePackages.contains(index)
     }
 }

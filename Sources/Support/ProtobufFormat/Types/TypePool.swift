@@ -1,10 +1,11 @@
 internal import Base
+internal import SchemaFormat
 
 /// The messages and enums of a file and all its imports. Types refer to each other by their indexes here,
 /// so that recursive messages make no cycles of references.
 struct TypePool {
-    var messages: [MessageType] = []
-    var enums: [EnumType] = []
+    var messages = SegmentedArray<MessageType>()
+    var enums = SegmentedArray<EnumType>()
     var symbols = SymbolTable()
 
     func message(named fullName: String) -> Int? {
@@ -108,8 +109,9 @@ struct MessageType {
     var indexes: NameDictionary<Int> = [:]
     var wellKnown: WellKnownType?
 
-    /// Prepares the lookups, after all files have added their extensions.
+    /// Prepares the lookups. It is called again after extensions were added.
     mutating func indexFields() {
+        (indexes, requiredCount) = ([:], 0)
         fields.sort { $0.number < $1.number }
         for (index, field) in fields.enumerated() { indexes[field.jsonName] = index }
         for index in fields.indices {

@@ -37,6 +37,8 @@ enum BlockingResource: Hashable, Sendable {
     case schemaChecks
     /// The processor, for validating the records of a lane's partitions.
     case recordChecks(lane: Int)
+    /// The processor, for the checks of one topic that would delay the other `recordChecks`.
+    case costlyRecordChecks(thread: Int)
     /// The processor, for large responses and sums over snapshots.
     case listings
     case certificates

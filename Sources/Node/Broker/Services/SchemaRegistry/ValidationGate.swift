@@ -25,26 +25,16 @@ final class ValidationGate: RecordGate {
         let done: (ProduceAnswer?) -> Void
     }
 
-    /// The batches that a partition had when the check began.
-    private struct Check: Sendable {
-        let partition: TopicPartition
-        var batches: [BufferSlice]
-        let rule: ValidationRule
-        let onlyCounts: Bool
-        /// The batches that had arrived before the node caught up; nil until it has.
-        var caughtUpCount: Int?
-    }
+    private typealias Check = CheckScheduler.Check
 
     private unowned let broker: BrokerLane
     private let shared: SharedRegistry
-    private let decompressor = Decompressor()
+    private let decompressor = Decompressor(maximumByteCount: ValidationTurn.briefByteCount)
     private var topics: NameDictionary<Topic> = [:]
     /// Bounded by the produce requests in flight. Each of these partitions has one check under way.
     private var held: [TopicPartition: [HeldBatch]] = [:]
-    /// The checks for the worker's next job.
-    private var queued: [Check] = []
+    private let scheduler: CheckScheduler
     private var gaps: SequenceGaps
-    private var isWorking = false
     private var nextRefresh: UInt64 = 0
 
     /// A deletion in the registry takes effect after at most twice this time, while records arrive.
@@ -56,6 +46,8 @@ final class ValidationGate: RecordGate {
         self.broker = broker
         self.shared = shared
         gaps = SequenceGaps(broker.core)
+        scheduler = CheckScheduler(broker, shared)
+        scheduler.conclude = { [weak self] in self?.conclude($0, $1) }
     }
 
     private var lane: Lane { broker.core.lane }
@@ -63,6 +55,7 @@ final class ValidationGate: RecordGate {
     func setRule(_ rule: TopicRule?, of topic: String) {
         if topics[topic]?.rule == rule { return }
         topics[topic] = rule.map(Topic.init)
+        scheduler.forget(topic)
         // The counter exists before the first violation, so that a rate shows that one.
         shared.metrics.withLock {
             $0.violations[topic] = rule == nil || rule == .reserved ? nil : $0.violations[topic] ?? 0
@@ -71,7 +64,10 @@ final class ValidationGate: RecordGate {
 
     func holds(_ partition: TopicPartition) -> Bool { held[partition] != nil }
 
-    func close() { (held, queued) = ([:], []) }
+    func close() {
+        held = [:]
+        scheduler.close()
+    }
 
     // MARK: RecordGate
 
@@ -102,7 +98,8 @@ final class ValidationGate: RecordGate {
                 "dmq's schema registry writes this topic; see its setting \(SchemaTopic.writerSetting)"
             release(partition, batches.map { _ in ProduceAnswer(.policyViolation, reason) })
         case .validated(let rule, let onlyCounts):
-            submit(Check(partition: partition, batches: batches, rule: rule, onlyCounts: onlyCounts))
+            scheduler.submit(
+                Check(partition: partition, batches: batches, rule: rule, onlyCounts: onlyCounts))
             guard lane.now >= nextRefresh else { return }
             nextRefresh = lane.moment(afterMilliseconds: Self.approvalMilliseconds)
             catchUp { _ in }
@@ -112,27 +109,6 @@ final class ValidationGate: RecordGate {
     private func catchUp(_ done: @escaping RegistryFollower.Completion) {
         SchemaService.askHost(
             from: broker, stopped: "the node is stopping", { $0.follower.catchUp($1) }, done: done)
-    }
-
-    private func submit(_ check: Check) {
-        queued.append(check)
-        beginJob()
-    }
-
-    private func beginJob() {
-        guard !isWorking, !queued.isEmpty else { return }
-        isWorking = true
-        let checks = exchange(&queued, with: [])
-        broker.awaitWorker(.recordChecks(lane: broker.index)) { [shared] () -> [[BatchValidation]] in
-            let (state, decompressor) = (shared.state, Decompressor())
-            return checks.map { check in
-                check.batches.map { BatchValidation($0.bytes, check.rule, state, decompressor) }
-            }
-        } _: { [self] results in
-            for (check, validations) in zip(checks, results) { conclude(check, validations) }
-            isWorking = false
-            beginJob()
-        }
     }
 
     private func conclude(_ check: Check, _ validations: [BatchValidation]) {
@@ -152,7 +128,7 @@ final class ValidationGate: RecordGate {
             again.caughtUpCount = check.batches.count
             // librdkafka cannot end a transaction if the answer to the batch after a refused one comes late.
             again.batches = (held[check.partition] ?? []).map(\.records)
-            submit(again)
+            scheduler.submit(again)
         }
         catchUp(proceed)
         if check.onlyCounts {
