@@ -33,7 +33,7 @@ struct ProtoParsingTests {
         ("enum E {}", "has no constants"),
         ("enum E { X = 1; Y = 1; }", "allow_alias"),
         ("enum E { X = 1; reserved -1 to 1; }", "reserved name or number"),
-        ("enum E { X = 1; } enum F { X = 1; }", #""X" is already defined"#),
+        ("enum E { X = 1; X = 2; }", #""E.X" is already defined"#),
     ]
 
     static let faultyMessages: [(String, String)] = [
@@ -41,7 +41,6 @@ struct ProtoParsingTests {
         ("int32 a = 99999999999999999999;", "a number from 1 to 536870911"),
         ("int32 a = 19000;", "keeps for itself"),
         ("int32 a = 1; oneof o { int32 b = 1; }", #""b" has the number 1, like "a""#),
-        ("int32 a_b = 1; int32 aB = 2;", "same name in JSON"),
         ("int32 a = 1 [json_name = 1];", "needs a string"),
         ("int32 a = 1 [json_name = 'a', json_name = 'b'];", "twice"),
         ("int32 a = 5; reserved 9, 4 to 6, 1;", "which is reserved"),

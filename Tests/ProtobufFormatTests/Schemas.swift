@@ -5,7 +5,9 @@ import TextFormats
 let proto3 = "syntax = \"proto3\"; "
 
 func schema(_ text: String, _ references: [(String, String)] = []) throws -> ProtobufSchema {
-    try ProtobufSchema(text, references: references.map { ReferencedSchema(name: $0, text: $1) })
+    let schema = try ProtobufSchema(text, references: references.map { ReferencedSchema(name: $0, text: $1) })
+    try schema.checkAsNew()
+    return schema
 }
 
 /// The reason why something is refused, with `limit: ` before it if a limit is the cause.

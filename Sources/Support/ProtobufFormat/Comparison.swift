@@ -153,7 +153,11 @@ struct Comparison {
             return brokenRule(entry.key.type, other.key.type)
                 ?? brokenRule(entry.value.type, other.value.type)
         case (nil, nil): break
-        default: return "FIELD_KIND_CHANGED"
+        default:
+            // Karapace stores the entry of a map as a plain message, which has the same encoding.
+            guard reader.fullName(of: read) == writer.fullName(of: written) else {
+                return "FIELD_KIND_CHANGED"
+            }
         }
         switch (read, written) {
         case (.message(let index), .message(let other)), (.group(let index), .group(let other)):

@@ -20,6 +20,10 @@ public struct ProtobufSchema: ParsedSchema {
         self.footprint = footprint
     }
 
+    public func checkAsNew() throws(SchemaError) {
+        if let flaw = file.flaw ?? linked.missingImport { throw flaw }
+    }
+
     public func text(_ form: SchemaForm) -> String {
         switch form {
         case .canonical, .resolved: return canonicalText

@@ -34,8 +34,9 @@ public struct ApprovedIDs: Sendable {
                 if left < 0 { isCovered = false }
                 guard isCovered else { return }
                 var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
-                while isCovered, let record = try cursor.next() {
+                while let record = try cursor.next() {
                     left -= record.byteCount
+                    guard isCovered else { continue }
                     if checksKeys, let key = record.key, !keyCheck.accepts(key, of: record) {
                         isCovered = false
                     }
@@ -45,10 +46,9 @@ public struct ApprovedIDs: Sendable {
                 }
             }
         } catch {
-            isCovered = false
+            left -= decompressor.maximumByteCount
+            return false
         }
-        // The batch may have been decompressed in vain.
-        if !isCovered, left >= 0 { left = -decompressor.maximumByteCount }
         return isCovered
     }
 

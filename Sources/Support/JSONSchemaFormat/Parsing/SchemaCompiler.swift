@@ -251,6 +251,11 @@ final class SchemaCompiler {
             if !id.fragment.isEmpty { resources[source.resource].anchors[id.fragment] = source }
         }
         let index = source.resource
+        // Confluent's converter names recursive types with draft 4's keyword, but states no draft.
+        if let text = source.json["id"]?.text, text.hasPrefix("#") {
+            let name = Address(text).fragment
+            if resources[index].anchors[name] == nil { resources[index].anchors[name] = source }
+        }
         if let name = try source.keyword("$anchor")?.text() { resources[index].anchors[name] = source }
         if let name = try source.keyword("$dynamicAnchor")?.text() {
             resources[index].anchors[name] = source

@@ -116,7 +116,7 @@ enum DescriptorOptions: String {
 
     private func integer(_ word: String, of type: FieldType) -> Int? {
         switch type {
-        case .enumeration(let index): pool.enums[index].numbers[word].map { Int($0) }
+        case .enumeration(let index): (pool.enums[index].numbers[word] ?? Int32(word)).map { Int($0) }
         case .scalar(.bool): Bool(word).map { $0 ? 1 : 0 }
         case .scalar(.int32): Spelling.integer(word).flatMap { Int(exactly: $0) }
         default: nil

@@ -21,6 +21,8 @@ struct ProtoFile: Sendable {
     var options: [Option] = []
     var members = Members()
     var services: [ServiceDeclaration] = []
+    /// The first fault that leaves the meaning clear. Other registries have stored such texts.
+    var flaw: SchemaError?
 
     /// The imports in their printed order and without repetitions, of which a public one is kept.
     var distinctImports: [Import] {

@@ -8,6 +8,7 @@ struct ProtoParser {
     private var tokens: Tokens
     private var isProto3 = false
     private var depth = 0
+    private var flaw: SchemaError?
 
     private static let editionsRefusal =
         "Protobuf editions are not supported; use the syntax proto2 or proto3"
@@ -47,8 +48,11 @@ struct ProtoParser {
             default: throw tokens.unexpected("a declaration such as \"message\"")
             }
         }
+        file.flaw = flaw
         return file
     }
+
+    private mutating func tolerate(_ error: SchemaError) { flaw = flaw ?? error }
 
     private mutating func packageName() throws(SchemaError) -> String {
         try tokens.expect("package")
@@ -134,7 +138,7 @@ struct ProtoParser {
             label: label, content: content, name: name,
             number: try tokens.integer(in: ProtobufLimits.fieldNumbers),
             options: try OptionParser.bracketed(&tokens), place: place)
-        try checkLabel(of: field, owner: owner)
+        try checkLabel(of: &field, owner: owner)
         if case .named("group") = content {
             try place.check(!isProto3, "proto3 has no groups")
             try place.check(
@@ -160,7 +164,8 @@ struct ProtoParser {
         return .map(key: key, value: value)
     }
 
-    private func checkLabel(of field: FieldDeclaration, owner: FieldOwner) throws(SchemaError) {
+    private mutating func checkLabel(of field: inout FieldDeclaration, owner: FieldOwner) throws(SchemaError)
+    {
         if case .map = field.content {
             try field.check(owner == .message, "is a map, which cannot be in a oneof or be an extension")
             try field.check(field.label == nil, "is a map, which takes no label")
@@ -168,10 +173,13 @@ struct ProtoParser {
             try field.check(field.label == nil, "is in a oneof, where fields take no label")
         } else if isProto3 {
             try field.check(field.label != .required, "is required, which proto3 does not allow")
+        } else if field.label == nil {
+            tolerate(
+                field.error(
+                    "must be optional, required or repeated, unless the file begins with "
+                        + "syntax = \"proto3\";"))
+            field.label = .optional
         } else {
-            try field.check(
-                field.label != nil,
-                "must be optional, required or repeated, unless the file begins with syntax = \"proto3\";")
             try field.check(
                 owner != .extend || field.label != .required, "is an extension, which cannot be required")
         }
@@ -180,9 +188,8 @@ struct ProtoParser {
     private mutating func ranges(in bounds: ClosedRange<Int>) throws(SchemaError) -> RangeStatement {
         var statement = RangeStatement(place: tokens.place)
         let isReserved = try tokens.advance() == "reserved"
-        let hasNames = isReserved && tokens.kind == .string
         repeat {
-            if hasNames {
+            if isReserved, tokens.kind == .string {
                 statement.names.append(try tokens.stringAsText())
                 continue
             }
@@ -194,6 +201,9 @@ struct ProtoParser {
             }
             statement.numbers.append(numbers)
         } while try tokens.accept(",")
+        if !statement.names.isEmpty, !statement.numbers.isEmpty {
+            tolerate(statement.place.error("reserved names and numbers need separate statements"))
+        }
         if !isReserved { statement.options = try OptionParser.bracketed(&tokens) }
         if !statement.options.isEmpty, statement.numbers.count > ProtobufLimits.rangesWithSameOptions {
             throw statement.place.beyondLimit(
@@ -223,6 +233,7 @@ struct ProtoParser {
                     .init(name: name, number: number, options: options, place: place))
             }
         }
+        if let error = DeclarationRules.undeclaredAlias(in: declaration) { tolerate(error) }
         return declaration
     }
 

@@ -51,15 +51,19 @@ enum DeclarationRules {
             "the first constant of \(quotedText(declaration.name)) must be 0 in proto3")
         let reserved = try NumberRanges(declaration.reserved)
         let reservedNames = NameSet(declaration.reserved.flatMap(\.names))
-        let allowsAliases = declaration.options.flag("allow_alias") == true
-        var numbers: Set<Int> = []
         for constant in declaration.constants {
             try constant.place.check(
                 !reserved.contains(constant.number) && !reservedNames.contains(constant.name),
                 "the constant \(quotedText(constant.name)) has a reserved name or number")
-            try constant.place.check(
-                numbers.insert(constant.number).inserted || allowsAliases,
-                "the constant \(quotedText(constant.name)) repeats a number without the option allow_alias")
+        }
+    }
+
+    static func undeclaredAlias(in declaration: EnumDeclaration) -> SchemaError? {
+        if declaration.options.flag("allow_alias") == true { return nil }
+        var numbers: Set<Int> = []
+        return declaration.constants.first { !numbers.insert($0.number).inserted }.map {
+            $0.place.error(
+                "the constant \(quotedText($0.name)) repeats a number without the option allow_alias")
         }
     }
 

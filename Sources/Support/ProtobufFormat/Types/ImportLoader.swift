@@ -12,6 +12,8 @@ struct LinkedFile {
     var messages: [Int]
     /// The files that become visible to one that imports this file.
     var exportedFiles: Set<Int> = []
+    /// The first of its imports that is not available. No type needs it.
+    var missingImport: SchemaError?
 }
 
 /// Links a file after its imports, which come from the references or are built in.
@@ -62,6 +64,8 @@ struct ImportLoader {
         return try ProtoParser.parse(ProtoPrinter.canonical(DescriptorReader.read(bytes)), hasPlaces: false)
     }
 
+    private func text(of path: String) -> String? { references[path] ?? BuiltInFiles.text(of: path) }
+
     private mutating func load(_ statements: [ProtoFile.Import]) throws(SchemaError) -> [LinkedFile] {
         try statements.map { statement throws(SchemaError) in
             let imported = try load(statement)
@@ -84,7 +88,17 @@ struct ImportLoader {
             exported.formUnion(imported.exportedFiles)
             forwarded.append(imported)
         }
-        var linked = try linker.link(file, importing: visible)
+        let missing = file.imports.first { text(of: $0.path) == nil }.map {
+            $0.place.error(
+                "the import \(quotedText($0.path)) is neither built in nor the name of a reference")
+        }
+        var linked: LinkedFile
+        do {
+            linked = try linker.link(file, importing: visible)
+        } catch {
+            throw missing ?? error
+        }
+        linked.missingImport = missing
         linked.exportedFiles = exported.union([linked.id])
         // Confluent's serializers let a file with nothing but one public import stand for the imported one.
         if linked.messages.isEmpty, file.members.enums.isEmpty, forwarded.count == 1 {
@@ -100,10 +114,12 @@ struct ImportLoader {
         guard chain.count < SchemaLimits.depth else {
             throw place.beyondLimit("imports are nested more than \(SchemaLimits.depth) deep")
         }
-        guard let text = references[path] ?? BuiltInFiles.text(of: path) else {
-            throw place.error(
-                "the import \(quotedText(path)) is neither built in nor the name of a reference")
+        // Missing imports count too, which no limit of the references bounds.
+        guard loaded.count < 2 * SchemaLimits.referenceCount else {
+            throw place.beyondLimit("more than \(2 * SchemaLimits.referenceCount) files are imported")
         }
+        // Other registries accept an import without a reference, if only options use it.
+        let text = text(of: path) ?? ";"
         chain.append(path)
         let linked = try load(ReferencedSchema(name: path, text: text))
         footprint.imports[linked.id] = text.utf8.count
