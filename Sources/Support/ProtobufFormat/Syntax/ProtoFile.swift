@@ -1,3 +1,5 @@
+internal import SchemaFormat
+
 /// The declarations of a .proto file as they were written, without comments and layout.
 struct ProtoFile: Sendable {
     enum Syntax: String { case proto2, proto3 }
