@@ -140,7 +140,7 @@ let moduleRules: [ModuleRule] = [
             "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
             "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names", "ObjectStore",
             "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO",
-            "TextFormats",
+            "TextFormats", "WebClient",
         ]),
     ModuleRule(
         "AdminHTTP", level: 6,

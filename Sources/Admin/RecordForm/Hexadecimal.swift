@@ -1,5 +1,5 @@
 /// Bytes as pairs of hexadecimal digits.
-enum Hexadecimal {
+public enum Hexadecimal {
     static func text(_ bytes: [UInt8]) -> String {
         func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? 0x30 : 0x57) }
         var digits = [UInt8](repeating: 0, count: 2 * bytes.count)
@@ -10,7 +10,8 @@ enum Hexadecimal {
         return String(decoding: digits, as: UTF8.self)
     }
 
-    static func bytes(_ text: String) -> [UInt8]? {
+    /// Nil for any other text.
+    public static func bytes(_ text: String) -> [UInt8]? {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(text.utf8.count / 2)
         var digits = text.utf8.makeIterator()
@@ -21,7 +22,8 @@ enum Hexadecimal {
         return bytes
     }
 
-    private static func value(_ digit: UInt8) -> UInt8? {
+    /// Of one digit.
+    public static func value(_ digit: UInt8) -> UInt8? {
         switch digit {
         case 0x30...0x39: digit - 0x30
         case 0x41...0x46: digit - 0x37
