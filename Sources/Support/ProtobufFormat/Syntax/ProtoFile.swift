@@ -1,3 +1,5 @@
+internal import SchemaFormat
+
 /// The declarations of a .proto file as they were written, without comments and layout.
 struct ProtoFile: Sendable {
     enum Syntax: String { case proto2, proto3 }
@@ -21,6 +23,8 @@ struct ProtoFile: Sendable {
     var options: [Option] = []
     var members = Members()
     var services: [ServiceDeclaration] = []
+    /// The first fault that leaves the meaning clear. Other registries have stored such texts.
+    var flaw: SchemaError?
 
     /// The imports in their printed order and without repetitions, of which a public one is kept.
     var distinctImports: [Import] {
