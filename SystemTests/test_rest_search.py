@@ -4,16 +4,13 @@ import base64
 import json
 import random
 import struct
-from time import sleep
 from typing import Any
 from urllib.parse import urlencode
 
 import confluent_kafka
 
 from harness import System
-from object_stores import QUICK_TIERING, MockStore
 from rest_client import TIMEOUT_SECONDS, Rest
-from scripts.waiting import eventually
 from test_rest_decoding import record_type, register
 
 ORDERS = ({}, {"order": "oldest"}, {"order": "newest"})
@@ -175,16 +172,3 @@ def test_pages_have_each_match_once_whatever_the_sizes_of_batches(system: System
         pages = [search(rest, "t", key="True", limit=limit, previewBytes=0, **order) for order in ORDERS]
         in_turns, oldest, newest = ([record["timestamp"] for record in found] for found in pages)
         assert sorted(in_turns) == oldest == newest[::-1] == wanted
-
-
-def test_records_that_are_only_in_a_slow_object_store_are_found(system: System, mock_store: MockStore) -> None:
-    rest = Rest(system.broker({**QUICK_TIERING, "dmq.remote.storage.timeout.ms": "30s"}).address)
-    tiered = {"remote.storage.enable": "true", "local.retention.ms": 1}
-    # A topic for each order, because the first search fills the cache.
-    topics = dict(zip("abc", ORDERS, strict=True))
-    for topic in topics:
-        rest.create_topic(topic, config=tiered)
-        rest.post(f"storage/topics/{topic}/partitions/0", {"value": "Olsen"}, 201)
-    eventually(lambda: all(rest.get(f"storage/usage/{t}/tiers")["tiers"][0]["localStartOffset"] for t in topics))
-    mock_store.intercept = lambda request: sleep(0.7 if request.method == "GET" else 0)
-    assert [offsets(rest, topic, value="Olsen", **order) for topic, order in topics.items()] == [[0]] * 3

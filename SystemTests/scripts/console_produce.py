@@ -53,7 +53,10 @@ message Cart { enum State { OPEN = 0; } State state = 1; repeated Money prices =
   google.protobuf.Timestamp at = 7; google.protobuf.Duration age = 8; }
 message Money { string currency_code = 1; int64 units = 2; }"""
 PERSON = {
-    "properties": {"age": {"$ref": "#/definitions/age"}, "friends": {"type": "array", "items": {"$ref": "#"}}},
+    "properties": {
+        "age": {"$ref": "#/definitions/age"},
+        "friends": {"type": "array", "items": {"$ref": "#"}},
+    },
     "definitions": {"age": {"type": ["null", "integer"], "minimum": 18}},
 }
 
@@ -212,7 +215,11 @@ def check_unedited_parts(user: Writer) -> None:
     user.look("resend")
     user.send("Jørgensen")
     record = user.read("odd", 1, 2)
-    assert (record.key(), record.value(), record.headers()) == (key, value.replace(b"false", b"true"), headers)
+    assert (record.key(), record.value(), record.headers()) == (
+        key,
+        value.replace(b"false", b"true"),
+        headers,
+    )
 
     user.begin("odd", "Edit and resend", "partition=2&offset=0")
     user.enter("Key", str(LARGEST + 1))
@@ -238,7 +245,9 @@ def check_schema_in_header(user: Writer) -> None:
     user.create("events")
     headers: Any = []
     order = {"id": LARGEST, "note": "old", "items": []}
-    serializer = AvroSerializer(user.registry, ORDER, conf={"schema.id.serializer": header_schema_id_serializer})
+    serializer = AvroSerializer(
+        user.registry, ORDER, conf={"schema.id.serializer": header_schema_id_serializer}
+    )
     value = serializer(order, SerializationContext("other", MessageField.VALUE, headers))
     user.write("events", key=b"", value=value, headers=headers)
     user.begin("events", "Edit and resend", "partition=0&offset=0")
