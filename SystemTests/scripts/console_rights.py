@@ -12,7 +12,8 @@ from console import Person
 from console_access import sign_in
 from console_steps import go, texts
 
-CHANGES = ("Create", "Delete", "Add", "Produce", "Change", "Reset", "Redrive", "Scrub", "Pause", "Set ", "Edit")
+CHANGES = ("Create", "Delete", "Add", "Produce", "Change", "Reset", "Redrive", "Scrub", "Pause", "Set ")
+CHANGES += ("Edit",)
 RECORD, LETTER = (f"topics/orders/records?partition=0&offset={offset}" for offset in (0, 1))
 # The right to add, a page, a text that shows that it has loaded, and its buttons that change something.
 STEPS = [

@@ -26,9 +26,16 @@ struct ByteSearch {
     private let wanted: [UInt8]
     /// For each length of a partial match, the length of its longest end with which a match can begin.
     private var fallbacks = [0, 0]
+    /// The index of a byte that is likely to be rare. The search leaps from one such byte to the next.
+    private let anchor: Int
+
+    /// Bytes of JSON and English, the most frequent last.
+    private static let frequent = Array("987654321dlcrsnioa,:0te \"".utf8)
 
     init(_ bytes: some Sequence<UInt8>) {
         wanted = Array(bytes)
+        let ranks: [Int] = wanted.map { Self.frequent.firstIndex(of: $0) ?? -1 }
+        anchor = ranks.indices.min { ranks[$0] < ranks[$1] } ?? 0
         var length = 0
         for byte in wanted.dropFirst() {
             while length > 0, wanted[length] != byte { length = fallbacks[length] }
@@ -41,8 +48,11 @@ struct ByteSearch {
         var (position, length) = (0, 0)
         while length < wanted.count {
             if length == 0 {
-                guard let first = bytes.position(of: wanted[0], from: position) else { return false }
-                (position, length) = (first + 1, 1)
+                guard let found = bytes.position(of: wanted[anchor], from: position + anchor) else {
+                    return false
+                }
+                position = found - anchor + 1
+                if bytes.byte(at: position - 1) == wanted[0] { length = 1 }
             } else if position == bytes.byteCount {
                 return false
             } else if bytes.byte(at: position) == wanted[length] {

@@ -8,18 +8,26 @@ enum JSONEscapes {
     static func resolve(_ text: RawSpan, into buffer: inout [UInt8]) -> Int {
         // No character is longer than its escape.
         if buffer.count < text.byteCount { buffer = [UInt8](repeating: 0, count: text.byteCount) }
-        var output = buffer.mutableSpan
+        var span = buffer.mutableSpan
+        var output = span.mutableBytes
         var (position, count) = (0, 0)
         while position < text.byteCount {
-            let byte = text.byte(at: position)
-            if byte == backslash, let (scalar, length) = escape(in: text, at: position) {
-                UTF8.encode(scalar) { unit in
-                    output[count] = unit
+            if text.byte(at: position) == backslash, let (scalar, length) = escape(in: text, at: position) {
+                for unit in UTF8.encode(scalar) ?? UTF8.encodedReplacementCharacter {
+                    output.storeBytes(of: unit, toByteOffset: count, as: UInt8.self)
                     count += 1
                 }
                 position += length
-            } else {
-                output[count] = byte
+                continue
+            }
+            let end = text.position(of: backslash, from: position + 1) ?? text.byteCount
+            while end - position >= 8 {
+                let word = text.unsafeLoadUnaligned(fromByteOffset: position, as: UInt64.self)
+                output.storeBytes(of: word, toByteOffset: count, as: UInt64.self)
+                (position, count) = (position + 8, count + 8)
+            }
+            while position < end {
+                output.storeBytes(of: text.byte(at: position), toByteOffset: count, as: UInt8.self)
                 (position, count) = (position + 1, count + 1)
             }
         }
