@@ -18,5 +18,7 @@ int sync_file_range(int descriptor, off_t offset, off_t length, unsigned int fla
 ssize_t preadv2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);
 ssize_t pwritev2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);
 int accept4(int descriptor, struct sockaddr *address, socklen_t *length, int flags);
+int pipe2(int descriptors[2], int flags);
+int memfd_create(const char *name, unsigned int flags);
 int malloc_trim(size_t padding);
 int pthread_setname_np(unsigned long thread, const char *name);

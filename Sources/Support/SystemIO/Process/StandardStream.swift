@@ -36,6 +36,12 @@ public enum StandardStream: Int32, Sendable {
         }
     }
 
+    /// Whether it is a pipe, socket or terminal whose other end is closed.
+    public var hasLostReader: Bool {
+        var polled = pollfd(fd: rawValue, events: 0, revents: 0)
+        return poll(&polled, 1, 0) > 0 && polled.revents & Int16(POLLERR | POLLHUP) != 0
+    }
+
     /// Whether a person looks at it: a progress bar makes sense.
     public var isTerminal: Bool { isatty(rawValue) == 1 }
 }

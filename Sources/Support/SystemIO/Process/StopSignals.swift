@@ -25,15 +25,8 @@ public enum StopSignals {
     /// Keeps them from ending the process at once, until `wait` has returned.
     /// - Returns: what `wait` takes.
     public static func catchAll() throws(IOError) -> StopSignalReader {
-        var ends: (Int32, Int32) = (-1, -1)
-        let status = withUnsafeMutableBytes(of: &ends) { bytes in
-            bytes.assumingMemoryBound(to: Int32.self).baseAddress.map { pipe($0) } ?? -1
-        }
-        guard status == 0 else { throw IOError(.signal, "pipe", Errno(rawValue: errno)) }
-        // No child gets them; there are none before.
-        _ = fcntl(ends.0, F_SETFD, FD_CLOEXEC)
-        _ = fcntl(ends.1, F_SETFD, FD_CLOEXEC)
-        writer.store(ends.1, ordering: .releasing)
+        let ends = try openPipe(for: .signal)
+        writer.store(ends.writer, ordering: .releasing)
         setHandler { number in
             // Async-signal-safe: a load and a write.
             let before = errno
@@ -41,7 +34,7 @@ public enum StopSignals {
             _ = write(StopSignals.writer.load(ordering: .acquiring), &byte, 1)
             errno = before
         }
-        return StopSignalReader(descriptor: ends.0)
+        return StopSignalReader(descriptor: ends.reader)
     }
 
     /// A second signal ends the process at once, in case that the first does not.
