@@ -101,6 +101,8 @@ public struct CommandDescription: Sendable {
     public let options: [CommandOption]
     /// Nil: takes none.
     public let arguments: CommandArguments?
+    /// For a command that runs a program, whose command line must follow `--`: what the help says about it.
+    public let program: String?
     public let subcommands: [CommandDescription]
     public let examples: [CommandExample]
     /// Paragraphs that end the help text, for exit statuses and the like.
@@ -108,14 +110,43 @@ public struct CommandDescription: Sendable {
 
     public init(
         name: String, summary: String, options: [CommandOption] = [], arguments: CommandArguments? = nil,
-        subcommands: [CommandDescription] = [], examples: [CommandExample] = [], notes: [String] = []
+        program: String? = nil, subcommands: [CommandDescription] = [], examples: [CommandExample] = [],
+        notes: [String] = []
     ) {
         self.name = name
         self.summary = summary
         self.options = options
         self.arguments = arguments
+        self.program = program
         self.subcommands = subcommands
         self.examples = examples
         self.notes = notes
+    }
+
+    static let programPlaceholder = "-- COMMAND..."
+
+    /// The placeholders of what follows the options, with their summaries.
+    public var argumentRows: [(String, String)] {
+        var rows: [(String, String)] = []
+        if let arguments { rows.append((arguments.placeholder, arguments.summary)) }
+        if let program { rows.append((Self.programPlaceholder, program)) }
+        return rows
+    }
+
+    /// The line that shows how the command is called.
+    /// - Parameter options: its own and the inherited ones.
+    public func usage(path: [String], _ options: [CommandOption]) -> String {
+        var words = path
+        if !subcommands.isEmpty { words.append("COMMAND") }
+        words += options.filter(\.isRequired).map { "--\($0.name) \($0.placeholder)" }
+        words.append("[OPTIONS]")
+        if let arguments {
+            // A placeholder may have a word for each argument.
+            let wordCount = arguments.placeholder.split(separator: " ").count
+            let name = arguments.placeholder + (arguments.count.upperBound > wordCount ? "..." : "")
+            words.append(arguments.count.lowerBound == 0 ? "[\(name)]" : name)
+        }
+        if program != nil { words.append(Self.programPlaceholder) }
+        return words.joined(separator: " ")
     }
 }

@@ -14,13 +14,11 @@ struct CommandHelp {
     }
 
     var text: String {
-        var sections = [command.summary, "usage: \(usage)"]
+        var sections = [command.summary, "usage: \(command.usage(path: path, options))"]
         if !command.subcommands.isEmpty {
             sections.append(listing("commands:", command.subcommands.map { ($0.name, $0.summary) }))
         }
-        if let arguments = command.arguments {
-            sections.append(listing("arguments:", [(arguments.placeholder, arguments.summary)]))
-        }
+        if !command.argumentRows.isEmpty { sections.append(listing("arguments:", command.argumentRows)) }
         sections.append(listing("options:", optionRows))
         if !command.examples.isEmpty {
             let lines = command.examples.map { "  \($0.line)\n      \($0.summary)" }
@@ -34,20 +32,6 @@ struct CommandHelp {
     /// does not.
     static func offersVersion(path: [String], _ options: [CommandOption]) -> Bool {
         path.count == 1 && !path[0].contains(" ") && !options.contains { $0.name == "version" }
-    }
-
-    private var usage: String {
-        var words = path
-        if !command.subcommands.isEmpty { words.append("COMMAND") }
-        words += options.filter(\.isRequired).map { "--\($0.name) \($0.placeholder)" }
-        words.append("[OPTIONS]")
-        if let arguments = command.arguments {
-            // A placeholder may have a word for each argument.
-            let wordCount = arguments.placeholder.split(separator: " ").count
-            let name = arguments.placeholder + (arguments.count.upperBound > wordCount ? "..." : "")
-            words.append(arguments.count.lowerBound == 0 ? "[\(name)]" : name)
-        }
-        return words.joined(separator: " ")
     }
 
     private var optionRows: [(String, String)] {

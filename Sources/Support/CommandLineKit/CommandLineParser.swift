@@ -78,6 +78,7 @@ private struct CommandLineScan {
     private var options: [CommandOption]
     private var values: [String: [String]] = [:]
     private var arguments: [String] = []
+    private var program: [String] = []
 
     init(command: CommandDescription, rest: ArraySlice<String>) {
         self.command = command
@@ -93,6 +94,7 @@ private struct CommandLineScan {
                 try takeWord(word)
             } else if word == "--" {
                 onlyArguments = true
+                if command.program != nil { (program, rest) = (Array(rest), []) }
             } else if word == "--help" || word == "-h" {
                 return .help(CommandHelp(command, path: path, options: options).text)
             } else if word == "--version", CommandHelp.offersVersion(path: path, options) {
@@ -104,7 +106,8 @@ private struct CommandLineScan {
         try checkComplete()
         return .run(
             ParsedCommand(
-                path: Array(path.dropFirst()), arguments: arguments, options: options, values: values))
+                path: Array(path.dropFirst()), arguments: arguments, program: program, options: options,
+                values: values))
     }
 
     /// A subcommand's name, or an argument.
@@ -121,6 +124,9 @@ private struct CommandLineScan {
         }
         arguments.append(word)
         if arguments.count > (command.arguments?.count.upperBound ?? 0) {
+            if command.program != nil, !rest.contains("--") {
+                throw .tooFewArguments(expected: "-- before \(quotedText(word))")
+            }
             throw .tooManyArguments(first: word)
         }
     }
@@ -199,6 +205,9 @@ private struct CommandLineScan {
         }
         if let expected = command.arguments, arguments.count < expected.count.lowerBound {
             throw .tooFewArguments(expected: expected.placeholder)
+        }
+        if command.program != nil, program.isEmpty {
+            throw .tooFewArguments(expected: CommandDescription.programPlaceholder)
         }
     }
 }

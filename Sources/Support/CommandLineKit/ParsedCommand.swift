@@ -10,12 +10,18 @@ public struct ParsedCommand: Sendable {
     /// The names of the subcommands chosen, outermost first; empty for a command without.
     public let path: [String]
     public let arguments: [String]
+    /// The words after `--`, if the command runs a program.
+    public let program: [String]
     private let options: [CommandOption]
     private let values: [String: [String]]
 
-    init(path: [String], arguments: [String], options: [CommandOption], values: [String: [String]]) {
+    init(
+        path: [String], arguments: [String], program: [String], options: [CommandOption],
+        values: [String: [String]]
+    ) {
         self.path = path
         self.arguments = arguments
+        self.program = program
         self.options = options
         self.values = values
     }

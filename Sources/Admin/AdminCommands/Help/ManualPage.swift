@@ -27,11 +27,11 @@ struct ManualPage {
         page.name(name, command.summary.hasSuffix(".") ? String(command.summary.dropLast()) : command.summary)
         page.heading("SYNOPSIS")
         if command.subcommands.isEmpty || listsCommands {
-            page.bold(usage(command, path: path, inherited + command.options))
+            page.bold(command.usage(path: path, inherited + command.options))
         } else {
             for child in command.subcommands {
                 let options = inherited + command.options + child.options
-                page.bold(usage(child, path: path + [child.name], options))
+                page.bold(child.usage(path: path + [child.name], options))
                 page.lineBreak()
             }
         }
@@ -48,7 +48,7 @@ struct ManualPage {
         page.heading("OPTIONS")
         options(inherited + command.options, &page)
         page.item("-h, --help", "print the help text")
-        if let arguments = command.arguments { page.item(arguments.placeholder, arguments.summary) }
+        for (placeholder, summary) in command.argumentRows { page.item(placeholder, summary) }
         if !command.examples.isEmpty { page.heading("EXAMPLES") }
         for example in command.examples { page.item(example.line, example.summary) }
         if !command.notes.isEmpty { page.heading("NOTES") }
@@ -64,7 +64,7 @@ struct ManualPage {
     private static func details(
         of command: CommandDescription, _ options: [CommandOption], _ page: inout RoffText
     ) {
-        if let arguments = command.arguments { page.item(arguments.placeholder, arguments.summary) }
+        for (placeholder, summary) in command.argumentRows { page.item(placeholder, summary) }
         Self.options(options, &page)
         for example in command.examples { page.item("Example: \(example.line)", example.summary) }
         for note in command.notes { page.paragraph(note) }
@@ -80,20 +80,6 @@ struct ManualPage {
             if let value = option.defaultValue { summary += " [\(value)]" }
             page.item("\(short)--\(option.name)\(value)", summary)
         }
-    }
-
-    private static func usage(
-        _ command: CommandDescription, path: [String], _ options: [CommandOption]
-    ) -> String {
-        var words = path
-        if !command.subcommands.isEmpty { words.append("COMMAND") }
-        words += options.filter(\.isRequired).map { "--\($0.name) \($0.placeholder)" }
-        words.append("[OPTIONS]")
-        if let arguments = command.arguments {
-            let name = arguments.placeholder + (arguments.count.upperBound > 1 ? "..." : "")
-            words.append(arguments.count.lowerBound == 0 ? "[\(name)]" : name)
-        }
-        return words.joined(separator: " ")
     }
 }
 
