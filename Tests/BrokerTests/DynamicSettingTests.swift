@@ -100,7 +100,7 @@ struct DynamicSettingTests {
         "group.streams.assignment.interval.ms",
         "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
         "remote.list.offsets.request.timeout.ms", "dmq.remote.upload.interval.ms",
-        "dmq.remote.restore.folder", "errors.deadletterqueue.group.enable",
+        "dmq.remote.restore.folder", "errors.deadletterqueue.group.enable", "dmq.queue.owner",
         "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
     ]
 

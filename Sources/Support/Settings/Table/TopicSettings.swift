@@ -175,6 +175,10 @@ public enum TopicSettings {
     public static let takesDeadLetters = TopicSetting<Bool>(
         "errors.deadletterqueue.group.enable", default: false,
         meaning: "whether share groups may write their dead letters to the topic")
+    public static let queueOwner = TopicSetting<String>(
+        "dmq.queue.owner", default: "",
+        meaning: "the queue with which `dmq queue delete` may delete the topic; `dmq queue create` sets it"
+            + " on the topics that it creates")
     public static let uncleanLeaderElection = TopicSetting<Bool>(
         "unclean.leader.election.enable", default: false,
         broker: [SettingSynonym("unclean.leader.election.enable")],
@@ -207,7 +211,7 @@ public enum TopicSettings {
         row(compressionType), row(gzipLevel), row(lz4Level), row(zstdLevel), row(timestampType),
         row(timestampBeforeMaximumMilliseconds), row(timestampAfterMaximumMilliseconds),
         row(recordValidation), row(durability), row(flushMessages), row(flushMilliseconds),
-        row(takesDeadLetters),
+        row(takesDeadLetters), row(queueOwner),
         row(minimumInSyncReplicas), row(uncleanLeaderElection), row(leaderThrottledReplicas),
         row(followerThrottledReplicas), row(balancerExclude),
         row(keyValidation), row(valueValidation), row(keySubject), row(valueSubject), row(schemaCheck),
