@@ -138,7 +138,7 @@ struct QueueCreation {
 
     private func checkNames() async throws {
         if topic == letterTopic { throw CommandFailure("jobs and dead letters need different topics") }
-        if name.hasSuffix(redriveGroupSuffix) {
+        if !isQueueName(name) {
             throw CommandFailure("names that end in \(redriveGroupSuffix) are reserved for dmq queue redrive")
         }
         if case .success(let found)? = try await admin.describeTopics([topic])[topic], found.isInternal {

@@ -133,7 +133,7 @@ enum QueueEndpoints {
         let clock = call.server.timeSource
         let deadline = clock.monotonicNanoseconds().adding(milliseconds: listMilliseconds)
         return HTTPAnswer.json { json in
-            json.objects("queues", groups.filter(\.isShareGroup)) { group, json in
+            json.objects("queues", groups.filter(\.isQueue)) { group, json in
                 let hasTime = clock.monotonicNanoseconds() < deadline
                 let progress = hasTime ? try? QueueProgress(of: group.groupID, call) : nil
                 writeSummary(group.groupID, state: group.groupState, progress, &json)

@@ -50,4 +50,5 @@ struct QueueProgress {
 
 extension ListGroupsResponse.ListedGroup {
     var isShareGroup: Bool { protocolType == GroupDescription.shareType }
+    var isQueue: Bool { isShareGroup && isQueueName(groupID) }
 }

@@ -43,7 +43,7 @@ struct QueueCensus {
     /// The name of the limit that the unfinished records come close to.
     private func endingRetention(_ figures: QueueFigures, start: Int64) -> String? {
         // Dead letters that are not sent back are meant to expire.
-        if queue.key.group.hasSuffix(redriveGroupSuffix) { return nil }
+        if !isQueueName(queue.key.group) { return nil }
         guard let topic = queue.core.metadata.topics[queue.partition.topic] else { return nil }
         let settings = queue.core.topicSettings(topic)
         guard settings[TopicSettings.cleanupPolicy].contains(.delete) else { return nil }

@@ -44,7 +44,7 @@ struct QueueMetrics: ServiceMetrics {
         let timer = broker.core.lane.schedule(afterMilliseconds: timeoutMilliseconds) {
             pending.take()?(metrics)
         }
-        forAll(groups) { group, finish in
+        forAll(groups.filter(isQueueName)) { group, finish in
             read(group, on: broker, add: { metrics.rows.append($0) }, finish)
         } then: {
             broker.core.lane.cancel(timer)
