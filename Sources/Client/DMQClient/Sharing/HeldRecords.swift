@@ -36,6 +36,7 @@ final class HeldRecords: Sendable {
     /// The offsets that are not acknowledged.
     var open: RangeSet<Int64> { state.withLock { $0.open } }
     var hasUnsent: Bool { state.withLock { !$0.unsent.isEmpty } }
+    var loss: ClientError? { state.withLock { $0.loss } }
     var isLost: Bool { state.withLock { $0.loss != nil } }
     var isSettled: Bool { state.withLock { $0.open.isEmpty && $0.unsent.isEmpty } }
 

@@ -71,10 +71,38 @@ public final class ShareConsumer: Sendable {
     /// Copies of the next records of any partition. Empty if there were none in this time, if the acquired
     /// offsets have no records, or if the task was cancelled.
     public func poll(milliseconds: Int64) async throws(ClientError) -> [ShareRecord] {
-        if copies.withLock({ $0.unread.isEmpty }), let batch = try await fetch(milliseconds: milliseconds) {
+        try await poll(milliseconds: milliseconds, recordCount: nil)
+    }
+
+    /// - Parameter recordCount: as for `fetch`.
+    @_spi(Commands)
+    public func poll(milliseconds: Int64, recordCount: Int?) async throws(ClientError) -> [ShareRecord] {
+        if copies.withLock({ $0.unread.isEmpty }),
+            let batch = try await fetch(milliseconds: milliseconds, recordCount: recordCount)
+        {
             try keepCopies(of: batch)
         }
-        return copies.withLock { exchange(&$0.unread, with: []) }.filter { !$0.held.isLost }
+        return takeCopies()
+    }
+
+    /// Waits for the fetches that have outlasted their polls, and returns their records without asking for
+    /// more. `close` would release them, which uses up an attempt.
+    @_spi(Commands)
+    public func remainingRecords() async throws(ClientError) -> [ShareRecord] {
+        let fetcher = fetcher
+        while try await client.perform({ _, done in done(.success(fetcher.expectsRecords)) }) {
+            try await client.pause(milliseconds: 10)
+        }
+        var records = takeCopies()
+        while let batch = fetcher.takeBatch() {
+            try keepCopies(of: batch)
+            records += takeCopies()
+        }
+        return records
+    }
+
+    private func takeCopies() -> [ShareRecord] {
+        copies.withLock { exchange(&$0.unread, with: []) }.filter { !$0.held.isLost }
     }
 
     /// Nil if the task was cancelled.
@@ -97,12 +125,14 @@ public final class ShareConsumer: Sendable {
         try copies.withLock { (copies) throws(ClientError) in
             var records: [ShareRecord] = []
             defer { copies.unread = records[...] }
-            try batch.forEach(copies.decompressor) { view, _, deliveryCount in
+            try batch.forEach(copies.decompressor) { view, type, deliveryCount in
                 let offset = view.offset.rawValue
                 if next < offset { fetcher.acknowledge(next..<offset, of: batch.held, as: .gap) }
                 next = offset + 1
                 records.append(
-                    ShareRecord(record: Record(view), deliveryCount: deliveryCount, held: batch.held))
+                    ShareRecord(
+                        record: Record(view), deliveryCount: deliveryCount, timestampType: type,
+                        held: batch.held))
                 return true
             }
         }

@@ -13,6 +13,8 @@ public struct ShareConsumerConfiguration: Sendable {
     /// The locks of a fetch are renewed until none of its records was acknowledged for this time. With 0 they
     /// are never renewed.
     public var renewalMilliseconds: Int64 = 300_000
+    /// Locks are renewed at least so often, for a reader that must learn soon when they are lost.
+    @_spi(Commands) public var lockCheckMilliseconds = Int64.max
     /// Whether the checksum of every batch is verified.
     public var checksChecksums = true
 

@@ -29,6 +29,8 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
     private var phase = Phase.running
     private var closers: [() -> Void] = []
     private var isLingering = false
+    /// When records have last arrived or been acknowledged.
+    private var lastActivity: UInt64 = 0
 
     /// Acknowledgements wait so long for others, or for a fetch that carries them.
     private static let lingerMilliseconds: Int64 = 5
@@ -98,8 +100,16 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
         let mustYield = sessions.values.contains {
             !$0.isOverdue && ($0.isBusy || ($0.canFetch && $0.lastFetch < session.lastFetch))
         }
-        return mustYield ? nil : (count, Self.turnMilliseconds)
+        return mustYield ? nil : (count, shortWait(atMost: Self.turnMilliseconds))
     }
+
+    /// The wait of a fetch that holds up other requests. It grows with the time since anything happened, so
+    /// that quick jobs do not wait for empty fetches, and an idle consumer sends few.
+    func shortWait(atMost milliseconds: Int64) -> Int64 {
+        min(milliseconds, Int64(core.lane.now.subtractingSaturated(lastActivity) / 2_000_000) + 1)
+    }
+
+    var expectsRecords: Bool { sessions.values.contains { $0.isFetching && !$0.isOverdue } }
 
     func advanceSessions() { for session in sessions.values { session.advance() } }
 
@@ -122,6 +132,7 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
     }
 
     func deliver(_ batch: ShareBatch) {
+        lastActivity = core.lane.now
         batches.withLock { $0.append(batch) }
         endWait()
     }
@@ -158,6 +169,7 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
     func takeAcknowledgeFailure() -> ClientError? { acknowledgeFailure.withLock { $0.take() } }
 
     private func linger() {
+        lastActivity = core.lane.now
         if isLingering { return }
         isLingering = true
         core.lane.schedule(afterMilliseconds: Self.lingerMilliseconds) { [self] in

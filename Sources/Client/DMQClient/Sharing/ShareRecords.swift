@@ -6,8 +6,11 @@ public struct ShareRecord: Sendable {
     public let record: Record
     /// 1 for the first attempt.
     public let deliveryCount: Int
+    @_spi(Commands) public let timestampType: TimestampType
     let held: HeldRecords
 
+    /// Why the consumer no longer holds the record; nil as long as it does.
+    @_spi(Commands) public var loss: ClientError? { held.loss }
     public var partition: TopicPartition { held.partition }
     public var offset: Offset { record.offset }
     public var timestamp: Timestamp { record.timestamp }

@@ -16,6 +16,8 @@ final class ShareSession {
         var lastProgress: UInt64
         var nextRenewal: UInt64
         var end: UInt64
+        /// A renewal together with others was refused, so it is renewed alone to find the lost one.
+        var isSuspect = false
     }
 
     private let node: Int32
@@ -30,6 +32,7 @@ final class ShareSession {
     private var brokerRenews = false
     /// When the request in flight was sent.
     private var sentAt: UInt64?
+    private(set) var isFetching = false
     /// The partitions for which the request in flight has acknowledgements.
     private var acknowledged: [SharedPartition: TopicPartition] = [:]
     /// Callers that wait for the acknowledgements in flight, and for the unsent ones.
@@ -44,6 +47,10 @@ final class ShareSession {
     private static let closingEpoch: Int32 = -1
     /// A fetch delays acknowledgements and renewals, so it waits only so long while records are held.
     private static let shortWaitMilliseconds: Int64 = 100
+    /// These mean that the broker has none of the partition's locks any more.
+    private static let lostPartitionCodes: [ErrorCode] = [
+        .notLeaderOrFollower, .unknownTopicID, .unknownTopicOrPartition,
+    ]
 
     private var core: ClientCore { fetcher.core }
     private var configuration: ShareConsumerConfiguration { fetcher.configuration }
@@ -96,7 +103,7 @@ final class ShareSession {
         if !hasUnsent { for done in exchange(&flushes.unsent, with: []) { done() } }
 
         if closed != nil { return sendClose() }
-        if leases.contains(where: { $0.nextRenewal <= now }), sendRenewal() { return }
+        if leases.contains(where: { $0.nextRenewal <= now || $0.isSuspect }), sendRenewal() { return }
         // A fetch would hold a commit back, and would add the partitions that it names to the session.
         let needsOwnRequest =
             !flushes.unsent.isEmpty || leases.contains { $0.held.hasUnsent && assigned[$0.held.id] == nil }
@@ -132,7 +139,7 @@ final class ShareSession {
                 abandon(error)
                 pauseFetching(after: error)
             }
-            (sentAt, acknowledged) = (nil, [:])
+            (sentAt, isFetching, acknowledged) = (nil, false, [:])
             for done in exchange(&flushes.sent, with: []) { done() }
             advance()
             // It may be the turn of another now.
@@ -164,13 +171,14 @@ final class ShareSession {
     // MARK: Fetching
 
     private func sendFetch(recordCount: Int, waitMilliseconds: Int64) {
-        lastFetch = core.lane.now
+        (lastFetch, isFetching) = (core.lane.now, true)
         var verdicts = takeVerdicts()
         for id in assigned.keys where registered[id] == nil && verdicts[id] == nil { verdicts[id] = [] }
         let forgotten = Dictionary(grouping: registered.keys.filter { assigned[$0] == nil }, by: \.topicID)
         registered = assigned
         let isHolding = leases.contains { !$0.held.isSettled }
-        let wait = min(waitMilliseconds, isHolding ? Self.shortWaitMilliseconds : .max)
+        let wait = min(
+            waitMilliseconds, isHolding ? fetcher.shortWait(atMost: Self.shortWaitMilliseconds) : .max)
         var request = ShareFetchRequest(
             groupID: configuration.groupID, memberID: fetcher.membership.memberID, shareSessionEpoch: epoch,
             maxWaitMilliseconds: Int32(wait), minBytes: 1, maxBytes: Int32(configuration.maximumByteCount),
@@ -306,7 +314,7 @@ final class ShareSession {
         guard let partition = acknowledged.removeValue(forKey: id), code != .none else { return }
         let error = refusal(.shareAcknowledge, code, message, in: partition)
         fetcher.failAcknowledgement(error)
-        if code == .notLeaderOrFollower { dropLeases(error) { $0.held.id == id } }
+        if Self.lostPartitionCodes.contains(code) { dropLeases(error) { $0.held.id == id } }
     }
 
     private func sendClose() {
@@ -330,7 +338,9 @@ final class ShareSession {
     }
 
     /// Leaves time for a second attempt.
-    private var renewalTime: UInt64 { core.lane.moment(afterMilliseconds: lockMilliseconds / 3) }
+    private var renewalTime: UInt64 {
+        core.lane.moment(afterMilliseconds: min(lockMilliseconds / 3, configuration.lockCheckMilliseconds))
+    }
 
     private func dropLeases(_ error: @autoclosure () -> ClientError, where isLost: (Lease) -> Bool) {
         for lease in leases where isLost(lease) {
@@ -346,30 +356,46 @@ final class ShareSession {
     private func sendRenewal() -> Bool {
         var verdicts: Verdicts = [:]
         var renewed: Set<ObjectIdentifier> = []
-        for (index, lease) in leases.enumerated() {
+        let suspect = leases.firstIndex(where: \.isSuspect)
+        for (index, lease) in leases.enumerated() where suspect == nil || suspect == index {
             leases[index].nextRenewal = renewalTime
+            leases[index].isSuspect = false
             let limit = lease.lastProgress.adding(milliseconds: configuration.renewalMilliseconds)
-            guard brokerRenews, core.lane.now < limit else { continue }
+            guard brokerRenews, core.lane.now < limit, !lease.held.open.isEmpty else { continue }
             for range in lease.held.open.ranges {
                 verdicts[lease.held.id, default: []].append(.init(offsets: range, type: .renew))
             }
             renewed.insert(ObjectIdentifier(lease.held))
         }
-        if verdicts.isEmpty { return false }
+        if verdicts.isEmpty { return suspect != nil && sendRenewal() }
         var request = acknowledgeRequest(verdicts)
         request.isRenewAck = true
         send(request) { [self] (answer: Answer<ShareAcknowledgeResponse>) throws(ClientError) in
-            let granted = Set(try results(answer.body).filter { $0.1.errorCode == .none }.map { $0.0 })
+            let results = try results(answer.body)
             lockMilliseconds = Int64(max(answer.body.acquisitionLockTimeoutMilliseconds, 3))
-            for (index, lease) in leases.enumerated() {
-                // Counted from the response, or the renewals of a slow broker would crowd out the rest.
-                leases[index].nextRenewal = renewalTime
-                guard granted.contains(lease.held.id), renewed.contains(ObjectIdentifier(lease.held)) else {
-                    continue
-                }
-                leases[index].end = core.lane.moment(afterMilliseconds: lockMilliseconds)
+            // Counted from the response, or the renewals of a slow broker would crowd out the rest.
+            for index in leases.indices { leases[index].nextRenewal = renewalTime }
+            for (id, data) in results {
+                noteRenewal(data) { $0.held.id == id && renewed.contains(ObjectIdentifier($0.held)) }
             }
         }
         return true
+    }
+
+    private func noteRenewal(_ result: ShareAcknowledgeResponse.PartitionData, of isRenewed: (Lease) -> Bool)
+    {
+        let indices = leases.indices.filter { isRenewed(leases[$0]) }
+        guard let first = indices.first else { return }
+        let (code, message) = (result.errorCode, result.errorMessage)
+        // Only the message tells a lost lock from a group that allows no renewals, in Kafka too.
+        let lacksLock = code == .invalidRecordState && message?.lowercased().contains("renew") != true
+        if code == .none {
+            for index in indices { leases[index].end = core.lane.moment(afterMilliseconds: lockMilliseconds) }
+        } else if lacksLock && indices.count > 1 {
+            for index in indices { leases[index].isSuspect = true }
+        } else if lacksLock || Self.lostPartitionCodes.contains(code) {
+            let error = refusal(.shareAcknowledge, code, message, in: leases[first].held.partition)
+            dropLeases(error, where: isRenewed)
+        }
     }
 }
