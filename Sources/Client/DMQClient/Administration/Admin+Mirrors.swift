@@ -14,6 +14,21 @@ extension Admin {
                 Self.failure(.manageMirror, broker, "the cluster", response.errorCode, response.errorMessage)
             }, { response, _ in response.mirrors })
     }
+
+    /// The ID of a cluster whose mirror copies a topic of this one; nil if no running broker knows of any.
+    package func cluster(copying topic: String) async throws(ClientError) -> String? {
+        var request = DescribeConfigsRequest(resources: [
+            .init(resourceType: ConfigResource.topic(topic).kind, resourceName: topic, configurationKeys: nil)
+        ])
+        request.unknownTaggedFields = [CopyingClusterQuestionField.make()]
+        for broker in try await describeCluster().brokers where !broker.isFenced {
+            let found: String? = try await ask(request, to: .node(broker.id)) { response, _ in
+                CopyingClusterField.text(in: response.results.first?.unknownTaggedFields ?? [])
+            }
+            if let found { return found }
+        }
+        return nil
+    }
 }
 
 extension FetchedRecords {

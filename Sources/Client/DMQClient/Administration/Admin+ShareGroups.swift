@@ -16,11 +16,13 @@ public struct ShareGroupOffset: Hashable, Sendable {
 extension GroupListing {
     /// Whether its members share records, and not partitions.
     public var isShareGroup: Bool { protocolType == "share" }
+    @_spi(Commands) public var isQueue: Bool { isShareGroup && isQueueName(id) }
 }
 
 extension GroupDescription {
     /// Whether its members share records, and not partitions.
     public var isShareGroup: Bool { protocolType == "share" }
+    @_spi(Commands) public var isQueue: Bool { isShareGroup && isQueueName(id) }
 }
 
 extension Admin {

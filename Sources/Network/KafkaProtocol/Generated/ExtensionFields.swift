@@ -134,6 +134,37 @@ public enum ContactQuestionField {
     }
 }
 
+/// In `DescribeConfigsResponse.DescribeConfigsResult`: If the request asked for it: a cluster whose mirror
+/// has lately asked this node about the topic.
+public enum CopyingClusterField {
+    public static let tag: UInt32 = 10003
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `DescribeConfigsRequest`: Asks which of the topics the mirrors of other clusters copy.
+public enum CopyingClusterQuestionField {
+    public static let tag: UInt32 = 10002
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
 /// In `PartitionChangeRecord`: Replaces the crashed replicas of the partition. Without the field they stay.
 /// In `PartitionRecord`: The replicas that have crashed, with their log ends. Without the field there are
 /// none.

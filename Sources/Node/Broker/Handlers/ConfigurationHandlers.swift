@@ -53,6 +53,8 @@ enum ConfigurationHandlers {
                 }
                 return result
             })
+        context.broker.siblings.first.copyingClusters.serve(
+            request, &response, context.core.metadata, now: context.core.lane.now)
         if AskingClusterField.text(in: request.unknownTaggedFields) != nil {
             response.unknownTaggedFields.append(MetadataOffsetField.make(context.core.metadataOffset))
         }

@@ -51,6 +51,8 @@ final class BrokerLane: @unchecked Sendable {
     let mover: ReplicaMover
     /// The logs that lack records, unless their repair keeps failing. For any thread.
     let logsBeingFilled = Locked<Set<TopicPartition>>([])
+    /// That of the first lane serves the whole node.
+    let copyingClusters = CopyingClusters()
     let producerIDs: ProducerIDs
     let handover: Handover
     /// Does not change once the lanes run, so any thread may read it.
