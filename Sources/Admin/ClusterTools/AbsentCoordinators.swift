@@ -32,7 +32,7 @@ public enum AbsentCoordinators {
     }
 
     /// The same for work that needs the whole list: throws the reasons.
-    static func refuse(
+    public static func refuse(
         _ admin: Admin, topic: String, _ subject: String, _ failures: [(broker: Int32, error: ClientError)]
     ) async throws {
         var reasons: [String] = []

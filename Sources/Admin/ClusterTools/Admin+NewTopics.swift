@@ -9,23 +9,33 @@ extension Admin {
     private static let pollMilliseconds: Int64 = 10
 
     /// Waits briefly until all brokers know new topics, because the next command may ask any of them.
-    public func waitUntilKnown(topics: [String]) async {
+    public func waitUntilKnown(topics: [String]) async { await waitAtBrokers(for: topics, missingCount: 0) }
+
+    /// The same for deleted topics.
+    public func waitUntilForgotten(topics: [String]) async {
+        await waitAtBrokers(for: topics, missingCount: topics.count)
+    }
+
+    private func waitAtBrokers(for topics: [String], missingCount: Int) async {
         let admin = within(milliseconds: Self.spreadMilliseconds)
         guard !topics.isEmpty, let brokers = try? await admin.describeCluster().brokers else { return }
         var pausesLeft = Self.spreadMilliseconds / Self.pollMilliseconds
         for broker in brokers where !broker.isFenced {
-            while pausesLeft > 0, await admin.asking(broker: broker.id).lacksAny(of: topics) {
+            while pausesLeft > 0, let count = await admin.asking(broker: broker.id).countMissing(topics),
+                count != missingCount
+            {
                 pausesLeft -= 1
                 Pause().wait(nanoseconds: .nanoseconds(milliseconds: Self.pollMilliseconds))
             }
         }
     }
 
-    private func lacksAny(of topics: [String]) async -> Bool {
-        guard let found = try? await describeTopics(topics) else { return false }
+    private func countMissing(_ topics: [String]) async -> Int? {
+        guard let found = try? await describeTopics(topics) else { return nil }
+        var count = 0
         for case .failure(let error) in found.values where error.code == .unknownTopicOrPartition {
-            return true
+            count += 1
         }
-        return false
+        return count
     }
 }

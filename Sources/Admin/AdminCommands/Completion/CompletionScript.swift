@@ -56,6 +56,12 @@ struct CompletionScript {
         for place in places where !place.path.isEmpty {
             let before = place.path.dropLast().map { "/" + $0 }.joined()
             lines.append("            \"\(before) \(place.path.last ?? "")\") path=\"$path/$word\" ;;")
+            if place.command.program == nil { continue }
+            lines += [
+                "            \"\(Self.joined(place.path)) --\")",
+                "                if ((i + 1 == COMP_CWORD)); then word=-c; else word=-f; fi",
+                "                COMPREPLY=($(compgen $word -- \"$current\")); return ;;",
+            ]
         }
         lines += ["        esac", "    done", "    case \"$path\" in"]
         for place in places {
@@ -131,7 +137,7 @@ struct CompletionScript {
                 lines.append("\(prefix) -a \(child.name) -d '\(quoted(child.summary))'")
             }
             if !children.isEmpty { continue }
-            if Self.takesPath(place) { lines.append("\(prefix) -F") }
+            if Self.takesPath(place) || place.command.program != nil { lines.append("\(prefix) -F") }
             if let offered = place.argumentNames { lines.append("\(prefix) -a '\(call(offered.kind))'") }
             for option in place.options { lines.append(prefix + fish(option, at: place.path)) }
         }

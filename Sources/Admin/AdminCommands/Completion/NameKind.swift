@@ -1,11 +1,11 @@
 import Base
-import DMQClient
+@_spi(Commands) import DMQClient
 import Settings
 import SystemIO
 
 /// Names that the completion scripts offer as arguments and values.
 enum NameKind: String, CaseIterable {
-    case topics, groups, brokers, settings, quotas, operations, profiles, subjects
+    case topics, groups, queues, brokers, settings, quotas, operations, profiles, subjects
     case topicSettings = "topic-settings"
     case brokerSettings = "broker-settings"
 
@@ -28,7 +28,7 @@ enum NameKind: String, CaseIterable {
         case .quotas: return Self.quotaNames
         case .operations: return AclArguments.operationNames
         case .profiles: return try ProfileStore.read().profiles.map(\.name)
-        case .topics, .groups, .brokers, .subjects:
+        case .topics, .groups, .queues, .brokers, .subjects:
             return try await clusterNames(ClusterChoice(profile: profile))
         }
     }
@@ -45,6 +45,7 @@ enum NameKind: String, CaseIterable {
             let names: [String]
             switch self {
             case .groups: names = try await admin.listGroups().found.map(\.id)
+            case .queues: names = try await admin.listGroups().found.filter(\.isQueue).map(\.id)
             case .brokers: names = try await admin.describeCluster().brokers.map { "\($0.id)" }
             case .subjects: names = try await RegistryCaller(client).subjects()
             default:
@@ -72,7 +73,7 @@ enum NameKind: String, CaseIterable {
         case _ where placeholder.hasPrefix("TOPIC"): return (.topics, false)
         case "PROFILE": return (.profiles, false)
         case "SUBJECT": return (.subjects, false)
-        case "GROUP": return (.groups, false)
+        case "GROUP": return (path.first == "queue" || option == "share" ? .queues : .groups, false)
         case AclArguments.placeholder: return (.operations, false)
         case "ID" where option == "broker" || path.first == "broker": return (.brokers, false)
         case "KEY", "KEY=VALUE":

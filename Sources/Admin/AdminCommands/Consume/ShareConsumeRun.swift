@@ -29,31 +29,10 @@ struct ShareConsumeRun {
                     do { try await consumer.commit() } catch {
                         Terminal.complain("printed records may be delivered again: \(error)")
                     }
-                } else if options.exits, try await isDrained(topics) {
+                } else if options.exits, try await client.isDrained(group, topics) {
                     return
                 }
             }
         }
-    }
-
-    /// Whether all records are finished, or wait for a later time.
-    private func isDrained(_ topics: [TopicDescription]) async throws -> Bool {
-        let offsets = try await Admin(client).shareGroupOffsets(of: group)
-        var unknown: [TopicPartition] = []
-        for topic in topics {
-            for partition in topic.partitions.map({
-                TopicPartition(topic: topic.name, partition: $0.partition)
-            }) {
-                guard case .success(let offset)? = offsets[partition], let lag = offset.lag else {
-                    unknown.append(partition)
-                    continue
-                }
-                let due: Int64 = offset.figures.map { $0.waiting - $0.blocked + $0.inFlight } ?? lag
-                if due > 0 { return false }
-            }
-        }
-        // The group is just beginning there, unless this throws because a leader is missing.
-        if !unknown.isEmpty { _ = try await client.offsets(unknown, .latest) }
-        return unknown.isEmpty
     }
 }

@@ -10,7 +10,7 @@ internal import TextFormats
 /// `dmq queue`: share groups, with their topics and dead letters.
 struct QueueCommand {
     private enum Action: String, CommandAction {
-        case create, list, describe, redrive, purge
+        case create, list, describe, work, redrive, purge, delete
         case deadLetters = "dead-letters"
     }
 
@@ -22,6 +22,8 @@ struct QueueCommand {
             case .create: try await QueueCreation(command: command, client: client, output: output).run()
             case .list: try await run.list()
             case .describe: try await run.describe()
+            case .work: try await WorkCommand.run(command, client)
+            case .delete: try await QueueDeletion(command: command, client: client, output: output).run()
             case .purge: try await run.purge()
             case .deadLetters: try await letters.show()
             case .redrive: try await letters.redrive()
@@ -29,19 +31,18 @@ struct QueueCommand {
         }
     }
 
-    private static let name = CommandArguments("GROUP", count: 1...1, "the queue: the ID of its share group")
+    static let name = CommandArguments("GROUP", count: 1...1, "the queue: the ID of its share group")
 
     private static let description = CommandDescription(
-        name: "queue", summary: "Creates, shows and empties queues, and sends their dead letters back.",
+        name: "queue", summary: "Manages queues, runs their jobs, and sends their dead letters back.",
         options: ClientOptions.all + [ClientOptions.json],
         subcommands: [
             QueueCreation.description,
             CommandDescription(name: "list", summary: "Lists the queues with their records by state."),
             CommandDescription(
                 name: "describe", summary: "Shows a queue's records, settings and problems.", arguments: name,
-                notes: [
-                    "dmq config set --group changes the settings, and dmq group delete deletes the queue."
-                ]),
+                notes: ["dmq config set --group changes the settings."]),
+            WorkCommand.description,
             DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,
             CommandDescription(
                 name: "purge", summary: "Gives up all unfinished records of a queue, also while workers run.",
@@ -50,6 +51,7 @@ struct QueueCommand {
                     "The topics keep their records, so other groups are not affected, and "
                         + "dmq group reset-offsets brings them back. Dead letters stay."
                 ]),
+            QueueDeletion.description,
         ])
 
     let command: ParsedCommand
@@ -60,11 +62,9 @@ struct QueueCommand {
 
     private func list() async throws -> Bool {
         let groups = try await admin.listGroups()
-        let names = groups.found.filter(\.isShareGroup).map(\.id)
-        let hidden = NameSet(names.map(Redrive.progressGroup))
         var rows: [(name: String, topics: String, figures: QueueFigures)] = []
         var isClean = true
-        for name in names where !hidden.contains(name) {
+        for name in groups.found.filter(\.isQueue).map(\.id) {
             let (report, isWhole) = try await report(name)
             isClean = isClean && isWhole
             rows.append(

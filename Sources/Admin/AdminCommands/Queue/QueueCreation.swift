@@ -88,12 +88,13 @@ struct QueueCreation {
         groupValues.map { ($0.setting.name, .set($0.value.description)) }
     }
 
-    private var newTopics: [NewTopic] {
+    private func newTopics(namesOwner: Bool) -> [NewTopic] {
         // The brokers' defaults may compact, or limit the size.
-        let keeping: [(name: String, value: String)] = [
+        var keeping: [(name: String, value: String)] = [
             (TopicSettings.cleanupPolicy.name, "delete"), (TopicSettings.retentionBytes.name, "-1"),
             (TopicSettings.retentionMilliseconds.name, "\(milliseconds("retention"))"),
         ]
+        if namesOwner { keeping.append((TopicSettings.queueOwner.name, name)) }
         let taking: [(name: String, value: String)] = [
             (TopicSettings.takesDeadLetters.name, "true"),
             (TopicSettings.maximumMessageBytes.name, "\(Self.letterByteCount)"),
@@ -189,16 +190,20 @@ struct QueueCreation {
     }
 
     /// - Returns: the topics that exist already.
-    private func createTopics(onlyValidates: Bool) async throws -> [String] {
+    private func createTopics(onlyValidates: Bool, namesOwner: Bool = true) async throws -> [String] {
         // The user need not have the right to create a topic that exists.
         let found = try await admin.describeTopics([topic, letterTopic])
         let existing = found.filter { (try? $0.value.get()) != nil }.keys.sorted()
-        let missing = newTopics.filter { !existing.contains($0.name) }
+        let missing = newTopics(namesOwner: namesOwner).filter { !existing.contains($0.name) }
         if missing.isEmpty { return existing }
         for case .failure(let error) in try await admin.createTopics(missing, onlyValidates: onlyValidates)
             .values
         where error.code != .topicAlreadyExists {
-            throw error
+            guard namesOwner, error.refusalReason?.contains(TopicSettings.queueOwner.name) == true else {
+                throw error
+            }
+            // The brokers run an earlier release.
+            return try await createTopics(onlyValidates: onlyValidates, namesOwner: false)
         }
         return existing
     }
