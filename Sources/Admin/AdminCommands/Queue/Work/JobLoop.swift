@@ -104,8 +104,12 @@ final class JobLoop {
         if exchange(&phase, with: .failing) != .failing { Terminal.complain("the worker ends: \(reason)") }
     }
 
+    private var awaitsSecondSignal: Bool {
+        firstSignalTime.map { now >= $0.adding(milliseconds: Self.echoMilliseconds) } ?? false
+    }
+
     private func readSignal() {
-        let isSecond = firstSignalTime.map { now >= $0.adding(milliseconds: Self.echoMilliseconds) } ?? false
+        let isSecond = awaitsSecondSignal
         guard let name = signals.wait(nanoseconds: 0, isLast: isSecond) else { return }
         if isSecond {
             if !running.isEmpty || isTaking { phase = .failing }
@@ -139,7 +143,9 @@ final class JobLoop {
             phase = .finishing
             ask(.remaining)
         case .finishing, .failing:
-            guard let name = unreportedSignal.take(), running.contains(where: { !$0.isStopped }) else {
+            guard awaitsSecondSignal, let name = unreportedSignal.take(),
+                running.contains(where: { !$0.isStopped })
+            else {
                 return
             }
             Terminal.complain(
