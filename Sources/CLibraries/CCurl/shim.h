@@ -145,6 +145,12 @@ struct dmq_web_transfer {
     long long retry_seconds;  // of a Retry-After header; 0 without one
 };
 
+// Makes the next request show a certificate. Both are PEM files, and may be the same.
+static inline CURLcode dmq_web_identify(void *handle, const char *certificate, const char *key) {
+    CURLcode code = dmq_curl()->set(handle, CURLOPT_SSLCERT, certificate);
+    return code == CURLE_OK ? dmq_curl()->set(handle, CURLOPT_SSLKEY, key) : code;
+}
+
 // Asks a server and waits for the answer. Without a `method` it uses GET, or POST if there is content.
 // `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a
 // file with the certificates that are trusted instead of the system's, or NULL. If `authorities_pem` is not

@@ -24,6 +24,9 @@ struct JSONParser<Tree: JSONTree> {
     var position = 0
     /// Comments in the style of Java count as white space.
     var allowsComments = false
+    /// Takes the later value of a repeated key, which is an error otherwise.
+    var replace: ((Tree, String, inout Tree.Fields) -> Void)?
+    var allowsTrailingText = false
     /// A key that an object has twice.
     private var repeatedKey: String?
     private let maximumDepth: Int
@@ -42,7 +45,7 @@ struct JSONParser<Tree: JSONTree> {
     mutating func document() throws(JSONError) -> Tree {
         guard let value = value(depth: 0) else { throw error }
         skipSpace()
-        guard position == bytes.count else { throw error }
+        guard position == bytes.count || allowsTrailingText else { throw error }
         return value
     }
 
@@ -144,10 +147,12 @@ struct JSONParser<Tree: JSONTree> {
             guard next == UInt8(ascii: "\""), let key = string(), consumeByte(UInt8(ascii: ":")),
                 let value = field(key, depth: depth + 1)
             else { return nil }
-            if !Tree.add(value, named: key, to: &fields) {
+            if Tree.add(value, named: key, to: &fields) { continue }
+            guard let replace else {
                 repeatedKey = key
                 return nil
             }
+            replace(value, key, &fields)
         } while consumeByte(UInt8(ascii: ","))
         return consumeByte(UInt8(ascii: "}")) ? .object(fields) : nil
     }

@@ -20,6 +20,15 @@ public enum OrderedJSON: Sendable {
         return try parser.document()
     }
 
+    /// Also reads what some other parsers accept: comments, text behind the value, and repeated keys, of
+    /// which the last counts.
+    public static func parseLeniently(_ bytes: [UInt8], maximumDepth: Int) -> OrderedJSON? {
+        var parser = JSONParser<OrderedJSON>(bytes: bytes, maximumDepth: maximumDepth)
+        (parser.allowsComments, parser.allowsTrailingText) = (true, true)
+        parser.replace = { value, key, fields in fields.replace(value, named: key) }
+        return try? parser.document()
+    }
+
     /// The field of an object.
     public subscript(key: String) -> OrderedJSON? { fields?[key] }
 
@@ -95,9 +104,14 @@ public struct OrderedFields: Sendable, RandomAccessCollection {
     public var endIndex: Int { fields.count }
     public subscript(index: Int) -> (key: String, value: OrderedJSON) { fields[index] }
 
-    public subscript(key: String) -> OrderedJSON? {
-        let index = indexes.isEmpty ? fields.firstIndex { $0.key == key } : indexes[key]
-        return index.map { fields[$0].value }
+    public subscript(key: String) -> OrderedJSON? { position(of: key).map { fields[$0].value } }
+
+    private func position(of key: String) -> Int? {
+        indexes.isEmpty ? fields.firstIndex { $0.key == key } : indexes[key]
+    }
+
+    fileprivate mutating func replace(_ value: OrderedJSON, named key: String) {
+        if let index = position(of: key) { fields[index].value = value }
     }
 
     /// Returns false, and changes nothing, if the key is there already.

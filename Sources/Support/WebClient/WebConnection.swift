@@ -48,9 +48,12 @@ public final class WebConnection: @unchecked Sendable {
         transfer.total_milliseconds = request.totalMilliseconds
         transfer.uses_proxy = request.usesProxy ? 1 : 0
         let lines = request.headers.map { $0 + "\0" }.joined()
-        let code = dmq_web_ask(
-            handle, request.method, request.url, lines, request.content, request.content?.count ?? 0,
-            request.authorities, request.authoritiesPEM, &transfer)
+        var code = request.identity.map { dmq_web_identify(handle, $0.certificate, $0.key) } ?? CURLE_OK
+        if code == CURLE_OK {
+            code = dmq_web_ask(
+                handle, request.method, request.url, lines, request.content, request.content?.count ?? 0,
+                request.authorities, request.authoritiesPEM, &transfer)
+        }
         guard code == CURLE_OK else {
             throw WebError(
                 "\(request.url): \(String(cString: dmq_web_error(code)))",
@@ -106,6 +109,9 @@ private func transferWithCallbacks() -> dmq_web_transfer {
 final class CollectedBody: WebStream {
     private(set) var bytes: [UInt8] = []
     private(set) var isTooLarge = false
+    private let limit: Int
+
+    init(limit: Int) { self.limit = limit }
 
     func sendContent(atMost byteCount: Int, _ send: (RawSpan) -> Void) {}
     func noteSent(totalByteCount: Int64) {}
@@ -113,7 +119,7 @@ final class CollectedBody: WebStream {
     func shouldContinue() -> Bool { true }
 
     func receiveBody(_ piece: RawSpan) -> Bool {
-        isTooLarge = piece.byteCount > WebRequest.maximumBodyByteCount - bytes.count
+        isTooLarge = piece.byteCount > limit - bytes.count
         if !isTooLarge { piece.withUnsafeBytes { bytes.append(contentsOf: $0) } }
         return !isTooLarge
     }

@@ -11,6 +11,8 @@ public struct WebRequest: Sendable {
     public var authorities: String?
     /// The certificates of `authorities`, if that file has another format than PEM.
     public var authoritiesPEM: String?
+    /// The PEM files for a server that asks for a certificate.
+    public var identity: (certificate: String, key: String)?
     var connectMilliseconds = 10_000
     /// 0: no limit.
     public var totalMilliseconds = 10_000
@@ -31,15 +33,19 @@ public struct WebRequest: Sendable {
     public static let maximumBodyByteCount = 1 << 20
 
     /// Waits for the answer: not for lanes.
-    /// - Throws: why there is none, or none that fits `maximumBodyByteCount`.
-    public func send() throws(WebError) -> Answer {
-        let body = CollectedBody()
+    /// - Parameter connection: nil for a new one.
+    /// - Throws: why there is none, or none that fits the limit.
+    public func send(over connection: WebConnection? = nil, limit: Int = maximumBodyByteCount)
+        throws(WebError) -> Answer
+    {
+        let body = CollectedBody(limit: limit)
         do throws(WebError) {
-            let (status, retrySeconds) = try WebConnection(for: url).perform(self, body)
+            let used = if let connection { connection } else { try WebConnection(for: url) }
+            let (status, retrySeconds) = try used.perform(self, body)
             return Answer(status: status, body: body.bytes, retrySeconds: retrySeconds)
         } catch {
             guard body.isTooLarge else { throw error }
-            throw WebError("\(url): the answer has more than \(Self.maximumBodyByteCount) bytes")
+            throw WebError("\(url): the answer has more than \(limit) bytes")
         }
     }
 }
