@@ -253,7 +253,7 @@ let layers: [[Target]] = [
                 "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
                 "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names",
                 "ObjectStore", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO",
-                "TextFormats",
+                "TextFormats", "WebClient",
             ]),
         library(
             "KafkaTools",

@@ -40,20 +40,10 @@ struct PresentSchemas {
 
     /// - Parameter limit: the reading ends when it has this many records.
     func read(limit: Int = .max) async throws -> SchemaLog {
-        let place = SchemaTopic.partition
-        var position = try await client.offsets([place], .earliest)[place]?.offset ?? .zero
-        let end = try await client.offsets([place], .latest)[place]?.offset ?? .zero
-        var configuration = ConsumerConfiguration()
-        configuration.isolation = .readUncommitted
-        let consumer = try Consumer(client, configuration)
-        defer { consumer.close() }
-        consumer.assign([place: .offset(position)])
         var log = SchemaLog()
-        while position < end, log.records.count < limit {
-            guard let records = try await consumer.fetch(milliseconds: client.configuration.apiMilliseconds)
-            else { throw CommandFailure("\(place) cannot be read from offset \(position) on") }
-            for batch in try records.batches() { try log.append(batch.bytes) }
-            position = records.nextPosition
+        try await SchemaTopic.read(with: client) { batch in
+            try log.append(batch)
+            return log.records.count < limit
         }
         return log
     }

@@ -22,7 +22,7 @@ enum SchemaCommand {
             case .register: isAccepted = try await SchemaSubmission(command, registry, output).register()
             case .delete: try await SchemaDeletion.run(command, registry, output)
             case .config: try await RegistrySettings(command: command, registry: registry).run(output)
-            case .takeOver: try await RegistryTakeOver.run(command, Admin(client, command), output)
+            case .takeOver: try await RegistryTakeOver(command: command, client: client).run(output)
             }
             try output.flush()
             return isAccepted ? 0 : 1

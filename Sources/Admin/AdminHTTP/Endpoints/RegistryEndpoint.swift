@@ -13,7 +13,9 @@ enum RegistryEndpoint {
     }
 
     /// Nil for a path that is not the registry's.
-    static func find(_ method: String, _ parts: [String]) -> Endpoint? {
+    static func find(_ method: String, _ given: [String]) -> Endpoint? {
+        // Clients append paths to a URL that may end with a slash. An empty subject stays an error.
+        let parts = Array(given.drop(while: \.isEmpty))
         guard let root = parts.first, owns(parts) else { return nil }
         let begin: @Sendable (Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> = {
             call throws(RequestRefusal) in try pass(call, parts)
@@ -24,12 +26,17 @@ enum RegistryEndpoint {
         return endpoint
     }
 
-    /// Clients check with this request whether a registry is there.
+    /// Clients check with this request whether a registry is there. Browsers get the console.
     static func answerAtRoot(_ request: HTTPRequest) -> HTTPAnswer? {
-        guard request.method == "GET", request.path == "/",
-            request.acceptedTypes?.hasPrefix(contentType) == true
+        guard ["GET", "POST"].contains(request.method), ["/", "//"].contains(request.path),
+            request.acceptedTypes?.contains("text/html") != true
+                || request.acceptedTypes?.hasPrefix(contentType) == true
         else { return nil }
-        return HTTPAnswer(status: 200, contentType: contentType, body: Array("{}".utf8))
+        return HTTPAnswer(status: 200, contentType: contentType(for: request), body: Array("{}".utf8))
+    }
+
+    private static func contentType(for request: HTTPRequest) -> String {
+        request.acceptedTypes?.hasPrefix("application/json") == true ? "application/json" : contentType
     }
 
     private static func pass(_ call: Call, _ parts: [String]) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
@@ -38,9 +45,7 @@ enum RegistryEndpoint {
             guard let value = PercentText.decode(encoded) else { throw EndpointTable.undecodable(encoded) }
             request.parameters.append(.init(name: name, value: value))
         }
-        let type =
-            call.request.acceptedTypes?.hasPrefix("application/json") == true
-            ? "application/json" : contentType
+        let type = contentType(for: call.request)
         return try call.begin(request, version: 0).map { response, _ throws(RequestRefusal) in
             try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "the cluster")
             var answer = HTTPAnswer(status: Int(response.status), contentType: type, body: response.body)

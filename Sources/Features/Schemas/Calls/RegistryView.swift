@@ -20,8 +20,8 @@ struct RegistryView {
     let call: RegistryCall
     let access: SubjectAccess
     let site: RegistrySite
-    /// The `format` of responses if the call names none.
-    var standardFormat: String?
+    /// The Protobuf descriptor that the caller has sent.
+    var descriptor: String?
 
     /// The subject that the path stands for, if the caller has the route's permission on it.
     func subject() throws(RegistryError) -> String {
@@ -31,9 +31,9 @@ struct RegistryView {
     }
 
     /// The subjects with the call's `subjectPrefix` that the caller may see, in order.
-    func listedSubjects() throws(RegistryError) -> [String] {
+    func listed(_ subjects: [String]) throws(RegistryError) -> [String] {
         let prefix = try SubjectName.withoutContext(call.values("subjectPrefix").last ?? "")
-        return state.subjects.keys.filter {
+        return subjects.filter {
             $0.utf8.starts(with: prefix.utf8) && access.allows(.describe, $0)
         }.sorted()
     }
@@ -65,7 +65,10 @@ struct RegistryView {
     /// A schema's text in the call's `format`.
     func text(of schema: StoredSchema) throws(RegistryError) -> String {
         let form: SchemaForm
-        switch (call.values("format").last ?? standardFormat, schema.source.type) {
+        switch (call.values("format").last, schema.source.type) {
+        case (nil, .protobuf):
+            guard let descriptor else { return schema.source.text }
+            return (try? state.parsed(schema))?.text(.serialized) ?? descriptor
         case ("serialized", .protobuf): form = .serialized
         case ("resolved", .avro): form = .resolved
         case ("ignore_extensions", .protobuf): throw .notServed("the format ignore_extensions")
@@ -74,7 +77,8 @@ struct RegistryView {
         return try RegistryError.translating(try state.parsed(schema)).text(form)
     }
 
-    func describe(_ schema: StoredSchema, as version: SubjectVersion?) throws(RegistryError)
+    func describe(_ schema: StoredSchema, as version: SubjectVersion?, aliases: [String]? = nil)
+        throws(RegistryError)
         -> RegistryResponse
     {
         var source = schema.source
@@ -92,6 +96,7 @@ struct RegistryView {
             json.field("guid", schema.guid.description)
             source.write(to: &json)
             if version?.isDeleted == true { json.field("deleted", true) }
+            if let aliases { json.array("aliases") { json in for alias in aliases { json.value(alias) } } }
             if call.flag("fetchMaxId") { json.field("maxId", state.highestID) }
             if references.isEmpty { return }
             json.array(FetchedSchema.referencesField) { json in
@@ -114,7 +119,7 @@ struct RegistryView {
         -> RegistryResponse
     {
         var view = self
-        if submitted.isDescriptor { view.standardFormat = "serialized" }
+        if submitted.isDescriptor { view.descriptor = submitted.compared.source.text }
         return try view.describe(version)
     }
 
@@ -140,6 +145,6 @@ struct RegistryView {
         let all = records + [.mark(highestID: max(used, id), writer: writer)]
         return .change(
             RegistryChange(
-                records: all.map { ($0.key, $0.value) }, highestID: max(used, id), response: response))
+                records: state.remains.completed(all), highestID: max(used, id), response: response))
     }
 }

@@ -48,8 +48,8 @@ struct CompatibilityCheck {
     func problems(of new: SubmittedSchema, with versions: [SubjectVersion]? = nil) throws(RegistryError)
         -> [String]
     {
-        try RegistryError.translating(try new.parsed.checkAsNew())
-        let (level, source) = (configuration.level, new.source)
+        let (level, source, parsed) = (configuration.level, try new.source(), try new.parsed())
+        try RegistryError.translating(try parsed.checkAsNew())
         if level == .unchecked { return [] }
         for version in (versions ?? state.subjects[subject] ?? []).reversed() where !version.isDeleted {
             if let group = configuration.group,
@@ -57,7 +57,7 @@ struct CompatibilityCheck {
             {
                 continue
             }
-            let found = try compare(new.parsed, with: version)
+            let found = try compare(parsed, with: version)
             if !found.isEmpty || !level.isTransitive { return found }
         }
         return []

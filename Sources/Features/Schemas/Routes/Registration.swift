@@ -25,11 +25,15 @@ struct Registration {
         if let known = submitted.match(in: versions.filter { !$0.isDeleted }) {
             return .response(try view.describe(known, for: submitted))
         }
+        let source = try submitted.source()
         try checkMode()
         guard let highestID = try view.highestIDOfWriter() else { return .needsWriter }
         if !isImport { try checkEvolution() }
-        let schema = try schema(after: highestID)
-        let version = SubjectVersion(key: VersionKey(subject, try number(for: schema)), schema: schema)
+        let schema = try schema(for: source, after: highestID)
+        let isForeign = submitted.keepsText || state.foreignIDs.contains(schema.id)
+        let version = SubjectVersion(
+            key: VersionKey(subject, try number(for: schema)), schema: schema,
+            origin: isForeign ? .foreign : .own)
         return try view.change([.version(version)], id: schema.id, view.describe(version, for: submitted))
     }
 
@@ -50,7 +54,7 @@ struct Registration {
         if let setting = state.configuration(of: subject).unservedSetting {
             throw .notServed("the setting \(setting), which applies to this subject; set it to null")
         }
-        for reference in submitted.source.references
+        for reference in submitted.compared.source.references
         where state[VersionKey(reference.subject, reference.version)]?.isDeleted == true {
             throw RegistryError(reference.absence)
         }
@@ -63,8 +67,9 @@ struct Registration {
     }
 
     /// The same schema has the same ID in all subjects.
-    private func schema(after highestID: Int32) throws(RegistryError) -> StoredSchema {
-        let source = submitted.source
+    private func schema(for source: SchemaSource, after highestID: Int32) throws(RegistryError)
+        -> StoredSchema
+    {
         if let id = submitted.id {
             guard id <= Self.usualImportedID || view.call.flag("force") else {
                 throw refusal("The ID \(id) would leave few for later schemas. To import it, add force=true.")
@@ -76,6 +81,9 @@ struct Registration {
         }
         if let known = state.schemas(named: .guid(source.guid)).first(where: { $0.source.isSame(as: source) })
         {
+            return known
+        }
+        if let known = state.foreignSchema(equivalentTo: submitted.compared, contract: source) {
             return known
         }
         guard highestID < .max else {

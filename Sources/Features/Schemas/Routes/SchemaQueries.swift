@@ -14,13 +14,16 @@ enum SchemaQueries {
             throw .notServed("the search by ruleType")
         }
         let count: Int = view.call.flag("latestOnly") ? 1 : .max
-        let versions = try view.listedSubjects().flatMap {
+        let aliases = view.call.flag("aliases") ? try aliases(view) : [:]
+        let subjects = NameSet(try view.listed(view.state.subjects.keys) + aliases.keys)
+        let versions = subjects.sorted().flatMap {
             ((try? view.versions(of: $0)) ?? []).suffix(count)
         }
         var items: [String] = []
         var byteCount = 0
         for version in try view.call.page(versions, atMost: pageCount) {
-            let body = try view.describe(version).body
+            let body = try view.describe(version.schema, as: version, aliases: aliases[version.key.subject])
+                .body
             byteCount += body.count
             guard byteCount <= pageByteCount else {
                 throw RegistryError(
@@ -29,6 +32,18 @@ enum SchemaQueries {
             items.append(String(decoding: body, as: UTF8.self))
         }
         return .list(items) { $0.value(rawJSON: $1) }
+    }
+
+    /// The aliases with the call's prefix, by their subjects, which need not have it.
+    private static func aliases(_ view: RegistryView) throws(RegistryError) -> NameDictionary<[String]> {
+        var aliases: NameDictionary<[String]> = [:]
+        for name in try view.listed(view.state.configuredSubjects) {
+            let subject = view.state.target(of: name)
+            if subject != name, view.access.allows(.describe, subject) {
+                aliases[subject, default: []].append(name)
+            }
+        }
+        return aliases
     }
 
     static func schema(_ view: RegistryView) throws(RegistryError) -> RegistryResponse {

@@ -5,7 +5,7 @@ internal import TextFormats
 /// The routes below `/subjects` that change nothing.
 enum SubjectQueries {
     static func subjects(_ view: RegistryView) throws(RegistryError) -> RegistryResponse {
-        let names = try view.listedSubjects().filter {
+        let names = try view.listed(view.state.subjects.keys).filter {
             view.call.selects(isDeleted: view.state.latestVersion(of: $0) == nil)
         }
         return .list(try view.call.page(names))
@@ -34,7 +34,10 @@ enum SubjectQueries {
     static func lookUp(_ view: RegistryView) throws(RegistryError) -> RegistryResponse {
         let subject = try view.subject()
         let versions = try view.versions(of: subject)
-        guard let found = try SubmittedSchema(view, subject).match(in: versions, isLookUp: true) else {
+        let submitted = try SubmittedSchema(view, subject)
+        guard let found = submitted.match(in: versions, isLookUp: true) else {
+            // An invalid schema has an error of its own.
+            _ = try submitted.source()
             throw RegistryError(.schemaNotFound, "Schema not found under the subject '\(subject)'.")
         }
         return try view.describe(found)

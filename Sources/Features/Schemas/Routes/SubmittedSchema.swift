@@ -2,9 +2,9 @@ internal import Base
 internal import SchemaFormat
 internal import TextFormats
 
-/// The schema in the body of a call, parsed and printed as it would be stored.
+/// The schema in the body of a call. It need not be valid to be found: another registry may have stored it.
 struct SubmittedSchema {
-    let parsed: any ParsedSchema
+    let compared: ComparedSchema
     let isDescriptor: Bool
     /// The ID and the version that the caller asks for.
     let id: Int32?
@@ -12,7 +12,6 @@ struct SubmittedSchema {
     /// The version -1 asks for the schema to be the latest, even if an earlier version has it.
     private let wantsLatest: Bool
     private let nextNumber: Int
-    private let given: SchemaSource
     private let latest: SchemaSource?
     private let form: SchemaForm
     private let state: RegistryState
@@ -42,24 +41,30 @@ struct SubmittedSchema {
         }
         source.references = try Self.checked(source.references, view)
         if form == .normalized { source.references = source.references.sorted { $0.name < $1.name } }
-        parsed = try RegistryError.translating(
-            try source.type.parse(source.text, references: view.state.resolve(source.references)))
-        let printed = parsed.text(form)
+        // Base64 has neither of the characters that end a declaration.
+        isDescriptor = source.type == .protobuf && !source.text.utf8.contains(where: ";}".utf8.contains)
+        compared = ComparedSchema(submitted: source, state)
+    }
+
+    private var given: SchemaSource { compared.source }
+
+    /// An imported schema keeps its text, and so its GUID.
+    var keepsText: Bool { id != nil && form == .canonical && !isDescriptor }
+
+    func parsed() throws(RegistryError) -> any ParsedSchema {
+        try RegistryError.translating(try compared.parsed())
+    }
+
+    /// What a registration stores: a version without a data contract inherits that of the one before.
+    func source() throws(RegistryError) -> SchemaSource {
+        let printed = try parsed().text(form)
         guard printed.utf8.count <= SchemaLimits.textByteCount else {
             throw RegistryError(
                 .beyondLimit("as it is stored, it exceeds \(SchemaLimits.textByteCount) bytes"))
         }
-        // Base64 has neither of the characters that end a declaration.
-        isDescriptor = source.type == .protobuf && !source.text.contains { $0 == ";" || $0 == "}" }
-        // An imported schema keeps its text, and so its GUID.
-        if id == nil || form != .canonical || isDescriptor { source.text = printed }
-        given = source
-    }
-
-    /// What a registration stores: a version without a data contract inherits that of the one before.
-    var source: SchemaSource {
-        if id != nil { return given }
         var source = given
+        if !keepsText { source.text = printed }
+        if id != nil { return source }
         source.metadata = given.metadata ?? latest?.metadata
         source.ruleSet = given.ruleSet ?? latest?.ruleSet
         return source.statedNumber != nil || version != nil || wantsLatest
@@ -68,14 +73,30 @@ struct SubmittedSchema {
 
     /// The newest of these versions that has this schema. One whose data contract has further parts is the
     /// second choice.
-    /// - Parameter isLookUp: the order of Avro's properties does not count, which code generators change.
+    /// - Parameter isLookUp: the order of Avro's properties does not count, which code generators change,
+    ///   and only the version that the metadata names is found.
     func match(in versions: [SubjectVersion], isLookUp: Bool = false) -> SubjectVersion? {
         // Metadata with the next number asks for a new version.
-        if id == nil, given.statedNumber == "\(nextNumber)" { return nil }
-        let asked = versions.suffix(wantsLatest ? 1 : .max)
+        if id == nil, !isLookUp, given.statedNumber == "\(nextNumber)" { return nil }
+        let asked = withContract(versions.suffix(wantsLatest ? 1 : .max))
         let candidates: [SubjectVersion] = asked.filter { !hasSameParts($0) } + asked.filter(hasSameParts)
-        if let found = match(in: candidates, form) { return found }
-        return isLookUp && given.type == .avro ? match(in: candidates, .normalized) : nil
+        if let number = given.statedNumber, Int32(number) != nil {
+            let named = candidates.filter { number == ($0.schema.source.statedNumber ?? "\($0.key.number)") }
+            let found = matchText(in: named, isLookUp)
+            if found != nil || isLookUp { return found }
+        }
+        return matchText(in: candidates, isLookUp)
+    }
+
+    /// The closest likeness comes first, so that a text which has an ID of its own keeps it.
+    private func matchText(in versions: [SubjectVersion], _ isLookUp: Bool) -> SubjectVersion? {
+        if let found = versions.last(where: { isPrinted(like: $0, form) }) { return found }
+        if isLookUp, given.type == .avro,
+            let found = versions.last(where: { isPrinted(like: $0, .normalized) })
+        {
+            return found
+        }
+        return versions.last(where: isRewritten) ?? versions.last(where: isReducedByKarapace)
     }
 
     private func hasSameParts(_ version: SubjectVersion) -> Bool {
@@ -85,24 +106,43 @@ struct SubmittedSchema {
             && other.statedNumber == given.statedNumber
     }
 
-    private func match(in versions: [SubjectVersion], _ form: SchemaForm) -> SubjectVersion? {
-        let text = parsed.text(form)
-        let hash = SchemaGUID(hashing: Array(text.utf8))
+    /// Those that agree with all of the call but its text and references.
+    private func withContract(_ versions: ArraySlice<SubjectVersion>) -> [SubjectVersion] {
         let (metadata, rules) = (given.unnumberedMetadata, given.ruleBytes)
-        return versions.last { candidate in
+        return versions.filter { candidate in
             let schema = candidate.schema
             guard id ?? schema.id == schema.id, version ?? candidate.key.number == candidate.key.number,
                 schema.source.type == given.type,
-                given.metadata == nil || metadata == schema.source.unnumberedMetadata,
-                rules.isEmpty || rules == schema.source.ruleBytes
+                given.metadata == nil || metadata == schema.source.unnumberedMetadata
             else { return false }
-            if schema.source.references == given.references {
-                return state.prints(schema, form, as: text, hash)
-            }
-            // The classes that Avro generates carry their schema with all references written out.
-            return given.type == .avro && given.references.isEmpty
-                && state.prints(schema, .resolved, as: text, hash)
+            return rules.isEmpty || rules == schema.source.ruleBytes
         }
+    }
+
+    /// The classes that Avro generates carry their schema with all references written out.
+    private var mayBeResolved: Bool { given.type == .avro && given.references.isEmpty }
+
+    private func isPrinted(like version: SubjectVersion, _ form: SchemaForm) -> Bool {
+        let other = ComparedSchema(version.schema, state)
+        guard other.source.references == given.references else {
+            return mayBeResolved
+                && (compared.has(.printed(form), like: other, .verbatim)
+                    || compared.has(.printed(form), like: other, .printed(.resolved)))
+        }
+        return other.source.text == given.text || compared.has(.printed(form), like: other, .verbatim)
+            || compared.has(.printed(form), like: other)
+    }
+
+    private func isRewritten(as version: SubjectVersion) -> Bool {
+        let other = ComparedSchema(version.schema, state)
+        if version.origin == .own, other.isValid { return false }
+        return compared.isEquivalent(to: other) || (mayBeResolved && compared.has(.meaning, like: other))
+    }
+
+    private func isReducedByKarapace(to version: SubjectVersion) -> Bool {
+        guard isDescriptor, version.origin == .karapace else { return false }
+        let other = ComparedSchema(version.schema, state)
+        return compared.hasReferences(of: other) && compared.has(.keptByKarapace, like: other, .outline)
     }
 
     /// Clients send 0 or -1 for "none".

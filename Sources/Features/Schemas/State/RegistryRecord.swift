@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// A record of `_schemas`, in the format of Confluent's registry. Keys and values are JSON objects.
 ///
-/// | `keytype` | further fields of the key | value; null deletes |
+/// | `keytype` | further fields of the key | value; without one it deletes |
 /// | --- | --- | --- |
 /// | SCHEMA | subject, version, magic 1 | subject, version, id, the `SchemaSource`, deleted |
 /// | DELETE_SUBJECT | subject, magic 0 | subject, and the last version that is soft-deleted |
@@ -27,9 +27,8 @@ enum RegistryRecord {
 
     /// Nil for a record without an effect.
     /// - Throws: if it is malformed, or belongs to a feature that is not served.
-    init?(key keyBytes: [UInt8], value valueBytes: [UInt8]?) throws(SchemaError) {
-        let (key, value) = (try Self.json(keyBytes), try valueBytes.map(Self.json))
-        let subject = key["subject"]?.text
+    init?(_ entry: TopicEntry) throws(SchemaError) {
+        let (key, value, subject) = (entry.key, try entry.value(), entry.subject)
         // Each context has IDs of its own, which would collide with those of the default context.
         if subject?.hasPrefix(":.") == true { throw .invalidData("contexts are not served") }
         switch key["keytype"]?.text {
@@ -38,10 +37,15 @@ enum RegistryRecord {
                 throw .invalidData("the key lacks its subject or version")
             }
             let place = VersionKey(subject, number)
-            self = if let value { .version(try Self.version(place, value)) } else { .removal(place) }
+            self =
+                if let value { .version(try Self.version(place, value, entry.origin(of: value))) } else {
+                    .removal(place)
+                }
         case "DELETE_SUBJECT":
-            guard let subject, let last = value?["version"]?.int32 else { return nil }
-            self = .softDeletion(subject: subject, lastVersion: last)
+            guard let subject, let value else { return nil }
+            // Redpanda deletes all versions. Only its early releases name one.
+            let last = entry.sequence == nil ? value["version"]?.int32 : nil
+            self = .softDeletion(subject: subject, lastVersion: last ?? .max)
         case "CLEAR_SUBJECT":
             if value == nil { return nil }
             self = .clearing(subject: subject)
@@ -57,15 +61,8 @@ enum RegistryRecord {
         }
     }
 
-    private static func json(_ bytes: [UInt8]) throws(SchemaError) -> OrderedJSON {
-        do throws(JSONError) {
-            return try OrderedJSON.parse(bytes, maximumDepth: maximumDepth)
-        } catch {
-            throw .invalidData("it is not JSON: \(error)")
-        }
-    }
-
-    private static func version(_ key: VersionKey, _ value: OrderedJSON) throws(SchemaError) -> SubjectVersion
+    private static func version(_ key: VersionKey, _ value: OrderedJSON, _ origin: VersionOrigin)
+        throws(SchemaError) -> SubjectVersion
     {
         guard let id = value["id"]?.int32 else { throw .invalidData("the value has no ID") }
         let digest = value["md5"]?.text.flatMap { Base64.bytes($0) } ?? []
@@ -77,7 +74,7 @@ enum RegistryRecord {
         }
         return SubjectVersion(
             key: key, schema: StoredSchema(id: id, source, guid: hash),
-            isDeleted: value["deleted"]?.boolean ?? false)
+            isDeleted: value["deleted"]?.boolean ?? false, origin: origin)
     }
 
     // MARK: Writing
@@ -115,7 +112,7 @@ enum RegistryRecord {
                 let schema = version.schema
                 json.field("version", version.key.number)
                 json.field("id", schema.id)
-                if schema.guid != schema.source.guid {
+                if version.origin != .own || schema.guid != schema.source.guid {
                     json.field("md5", Base64.text(Array(SchemaID.guid(schema.guid).bytes.dropFirst())))
                 }
                 schema.source.write(to: &json)

@@ -24,9 +24,17 @@ struct SubjectVersion: Sendable {
     var schema: StoredSchema
     /// A soft-deleted version is hidden, but its schema stays readable by ID.
     var isDeleted = false
+    var origin = VersionOrigin.own
 }
 
-/// What the records of `_schemas` add up to. Replaying them parses no schema.
+/// A record that dmq does not serve.
+struct SkippedRecord: Sendable {
+    let offset: Offset
+    let subject: String?
+    let reason: String
+}
+
+/// What the records of `_schemas` add up to. Replaying them parses schemas only if two texts claim one ID.
 public struct RegistryState: Sendable {
     /// Each list is sorted, and none is empty.
     private(set) var subjects: NameDictionary<[SubjectVersion]> = [:]
@@ -43,6 +51,15 @@ public struct RegistryState: Sendable {
     /// The `IDSource.writer` of the last change that dmq has made.
     private(set) var lastWriter: String?
     let parsedSchemas = ParsedSchemas()
+    let submittedTexts = SubmittedTexts()
+    /// The schemas whose text another registry has printed.
+    private(set) var foreignIDs: Set<Int32> = []
+    private(set) var sequence = RedpandaSequence()
+    private(set) var remains = ForeignRemains()
+    /// For each ID, the last version that has lost a race at Redpanda.
+    private var voidVersions: [Int32: SubjectVersion] = [:]
+    /// The skipped records that no later one has replaced, by their keys.
+    private(set) var skipped: [[UInt8]: SkippedRecord] = [:]
 
     /// The offset of the next record to replay.
     public private(set) var endOffset = Offset.zero
@@ -75,6 +92,8 @@ public struct RegistryState: Sendable {
     /// The subject itself, unless it is an alias.
     func target(of subject: String) -> String { configurations[subject]?.alias ?? subject }
 
+    var configuredSubjects: [String] { configurations.keys.filter { !$0.isEmpty } }
+
     func ownConfiguration(of subject: String?) -> SubjectConfiguration? { configurations[subject ?? ""] }
     func ownMode(of subject: String?) -> RegistryMode? { modes[subject ?? ""] }
 
@@ -106,6 +125,7 @@ public struct RegistryState: Sendable {
         let decompressor = Decompressor()
         try RecordBatch.forEachBatch(in: batches.span.bytes) { batch, header throws(RecordBatchError) in
             try RecordBatch.validate(batch, header: header)
+            if header.attributes.isTransactional { sequence.noteTransaction() }
             for record in try RecordBatch.records(of: batch, header: header, decompressor: decompressor)
             where record.offset >= endOffset && !header.attributes.isControl {
                 replay(record)
@@ -117,13 +137,52 @@ public struct RegistryState: Sendable {
 
     public mutating func replay(_ record: Record) {
         do throws(SchemaError) {
-            if let parsed = try RegistryRecord(key: record.key ?? [], value: record.value) {
-                try apply(parsed)
-            }
+            guard let entry = try TopicEntry(record) else { return }
+            let admitted = sequence.admit(entry)
+            if admitted.isEmpty { noteVoid(entry) }
+            for entry in admitted { replay(entry) }
         } catch {
-            skippedCount += 1
-            if firstSkipped == nil { firstSkipped = "offset \(record.offset): \(error)" }
+            skip(
+                SkippedRecord(offset: record.offset, subject: nil, reason: "\(error)"), key: record.key ?? [])
         }
+        if record.value?.isEmpty != false { skipped[record.key ?? []] = nil }
+    }
+
+    private mutating func replay(_ entry: TopicEntry) {
+        do throws(SchemaError) {
+            guard let record = try RegistryRecord(entry) else { return }
+            remains.note(entry, record)
+            if case .removal(let key) = record, entry.isDeletionOfKarapace { dropLevel(with: key) }
+            try apply(record)
+            skipped[entry.keyBytes] = nil
+        } catch {
+            skip(
+                SkippedRecord(offset: entry.offset, subject: entry.subject, reason: "\(error)"),
+                key: entry.keyBytes)
+        }
+    }
+
+    private mutating func skip(_ record: SkippedRecord, key: [UInt8]) {
+        skipped[key] = record
+        skippedCount += 1
+        if firstSkipped == nil { firstSkipped = "offset \(record.offset): \(record.reason)" }
+    }
+
+    /// Earlier releases have served such a version, so records may have its ID.
+    private mutating func noteVoid(_ entry: TopicEntry) {
+        guard let record = try? RegistryRecord(entry) else { return }
+        remains.note(entry, record)
+        guard case .version(let version) = record else { return }
+        voidVersions[version.schema.id] = version
+        highestID = max(highestID, version.schema.id)
+    }
+
+    private mutating func dropLevel(with key: VersionKey) {
+        guard subjects[key.subject]?.count == 1, self[key] != nil, configurations[key.subject] != nil else {
+            return
+        }
+        configurations[key.subject] = nil
+        remains.noteDroppedLevel(of: key.subject)
     }
 
     private mutating func apply(_ record: RegistryRecord) throws(SchemaError) {
@@ -133,7 +192,8 @@ public struct RegistryState: Sendable {
         case .softDeletion(let subject, let last):
             subjects[subject] = subjects[subject]?.map {
                 SubjectVersion(
-                    key: $0.key, schema: $0.schema, isDeleted: $0.isDeleted || $0.key.number <= last)
+                    key: $0.key, schema: $0.schema, isDeleted: $0.isDeleted || $0.key.number <= last,
+                    origin: $0.origin)
             }
         case .clearing(let subject):
             let versions: [SubjectVersion] =
@@ -149,9 +209,16 @@ public struct RegistryState: Sendable {
         let (key, id) = (version.key, version.schema.id)
         // A registry may print a schema differently when it writes the same version again.
         if let known = schemas[id], known.source.text != version.schema.source.text,
-            self[key]?.schema !== known
+            self[key]?.schema !== known,
+            !ComparedSchema(version.schema, self).isEquivalent(to: ComparedSchema(known, self))
         {
-            throw .invalidData("the ID \(id) belongs to another schema already")
+            // An earlier release has handed the ID out for a void record, and it must keep that meaning.
+            guard version.origin == .own, let void = voidVersions[id], uses[id] == [void.key],
+                void.schema.source.isSame(as: version.schema.source)
+            else {
+                throw .invalidData("the ID \(id) of version \(key.number) belongs to another schema already")
+            }
+            try insert(void)
         }
         remove(key)
         if let known = schemas[id] {
@@ -161,6 +228,7 @@ public struct RegistryState: Sendable {
             ids[version.schema.guid, default: []].append(id)
         }
         highestID = max(highestID, id)
+        if version.origin != .own { foreignIDs.insert(id) }
         uses[id, default: []].insert(key)
         for reference in version.schema.source.references {
             referrers[VersionKey(reference.subject, reference.version), default: []].insert(key)
@@ -183,6 +251,7 @@ public struct RegistryState: Sendable {
         guard uses[schema.id]?.isEmpty == true else { return }
         uses[schema.id] = nil
         schemas[schema.id] = nil
+        foreignIDs.remove(schema.id)
         ids[schema.guid]?.removeAll { $0 == schema.id }
         if ids[schema.guid]?.isEmpty == true { ids[schema.guid] = nil }
     }

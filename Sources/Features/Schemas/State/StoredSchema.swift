@@ -8,6 +8,7 @@ final class StoredSchema: Sendable, Hashable {
     let id: Int32
     let guid: SchemaGUID
     let source: SchemaSource
+    let fingerprints = Fingerprints()
     /// The hashes of its printed forms, so that a look-up parses each version only once.
     let formHashes = Locked<[SchemaForm: SchemaGUID?]>([:])
 

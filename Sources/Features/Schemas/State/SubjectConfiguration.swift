@@ -53,6 +53,7 @@ struct SubjectConfiguration: Sendable {
     var level: CompatibilityLevel {
         fields[Self.levelField]?.text.flatMap(CompatibilityLevel.init) ?? .fullTransitive
     }
+    var statedLevel: CompatibilityLevel? { fields[Self.levelField] == nil ? nil : level }
     var policy: CompatibilityPolicy {
         fields["compatibilityPolicy"]?.text.flatMap(CompatibilityPolicy.init) ?? .strict
     }
