@@ -27,20 +27,20 @@ public enum KarapaceDescriptor {
             file.imports[index].kind = .plain
         }
         file.services = []
-        file.members = reduced(file.members, isProto3: file.syntax == .proto3)
+        file.members = reduced(file.members)
         return (try? ProtoPrinter.canonical(file)).flatMap(ProtoOutline.text)
     }
 
-    private static func reduced(_ members: Members, isProto3: Bool) -> Members {
+    private static func reduced(_ members: Members) -> Members {
         Members(
-            messages: members.messages.map { reduced($0, isProto3: isProto3) },
+            messages: members.messages.map { reduced($0) },
             enums: members.enums.map(reduced))
     }
 
-    private static func reduced(_ message: MessageDeclaration, isProto3: Bool) -> MessageDeclaration {
+    private static func reduced(_ message: MessageDeclaration) -> MessageDeclaration {
         func plain(_ field: FieldDeclaration) -> FieldDeclaration {
             FieldDeclaration(
-                label: field.label == .optional && !isProto3 ? nil : field.label, content: field.content,
+                label: field.label, content: field.content,
                 name: field.name, number: field.number)
         }
         let reserved = RangeStatement(
@@ -49,7 +49,7 @@ public enum KarapaceDescriptor {
             name: message.name, fields: message.fields.map(plain),
             oneofs: message.oneofs.map { OneofDeclaration(name: $0.name, fields: $0.fields.map(plain)) },
             reserved: message.reserved.isEmpty ? [] : [reserved],
-            members: reduced(message.members, isProto3: isProto3))
+            members: reduced(message.members))
     }
 
     private static func reduced(_ declaration: EnumDeclaration) -> EnumDeclaration {
