@@ -20,6 +20,7 @@ struct OtherRegistry {
 
     /// The list of all subjects is the largest response.
     private static let responseByteCount = 64 << 20
+    private static let tokenByteCount = 64 << 10
 
     /// Without a login, so that it can be shown.
     let url: String
@@ -54,15 +55,25 @@ struct OtherRegistry {
     }
 
     private static func authorization(_ command: ParsedCommand, _ loginOfURL: String?) throws -> String? {
-        let login = try command.textIfGiven("compare-login").map(PasswordInput.read(path:)) ?? loginOfURL
+        let login = try command.textIfGiven("compare-login").map { try PasswordInput.read(path: $0) } ?? loginOfURL
         if let path = command.textIfGiven("compare-token") {
             if login != nil { throw CommandFailure("give the other registry a login or a token, not both") }
-            return "Bearer " + (try PasswordInput.read(path: path))
+            return "Bearer " + (try PasswordInput.read(path: path, limit: tokenByteCount))
         }
         if login?.contains(":") == false {
             throw CommandFailure("the login must have the form USER:PASSWORD")
         }
         return login.map { "Basic " + Base64.text(Array($0.utf8)) }
+    }
+
+    /// A comparison with itself would always pass. Confluent's registry names this cluster too, but only dmq
+    /// has routes below `/api`.
+    func checkIsNot(_ own: RegistryCaller) async throws {
+        let path = ["v1", "metadata", "id"]
+        guard let theirs = try? get(path, flag: nil), try await own.call("GET", path).printed == theirs.printed,
+            (try? get(["api", "v1", "openapi.json"], flag: nil)) != nil
+        else { return }
+        throw CommandFailure("\(url) is this cluster; --compare needs the URL of the other registry")
     }
 
     /// See `RegistryComparison.Query`.

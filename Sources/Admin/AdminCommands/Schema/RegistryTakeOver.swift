@@ -42,6 +42,7 @@ struct RegistryTakeOver {
 
     func run(_ output: Output) async throws {
         let other = try OtherRegistry(command)
+        try await other?.checkIsNot(RegistryCaller(client))
         let partitionCount = try await partitionCount()
         let setting = SchemaTopic.writerSetting
         let writer = try await admin.describeSettings(of: .topic(topic), names: [setting]).first?.value

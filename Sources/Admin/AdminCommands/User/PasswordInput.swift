@@ -10,7 +10,7 @@ public enum PasswordInput {
         summary: "a file with the password in its first line; - for the standard input [asks for it]")
 
     /// The longest line that is taken for a password.
-    private static let maximumByteCount = 4096
+    public static let maximumByteCount = 4096
 
     /// The password from the file, else typed twice, else from the standard input.
     public static func read(_ command: ParsedCommand, for user: String) throws -> String {
@@ -27,8 +27,8 @@ public enum PasswordInput {
     }
 
     /// The password in the first line of a file.
-    public static func read(path: String) throws -> String {
-        try firstLine(of: SequentialInput(path: path), path)
+    public static func read(path: String, limit: Int = maximumByteCount) throws -> String {
+        try firstLine(of: SequentialInput(path: path), path, limit: limit)
     }
 
     private static func ask(_ question: String, _ input: SequentialInput) throws -> String {
@@ -37,16 +37,16 @@ public enum PasswordInput {
         return try input.withoutEcho { try firstLine(of: input, "the terminal") }
     }
 
-    private static func firstLine(of input: SequentialInput, _ name: String) throws -> String {
+    private static func firstLine(of input: SequentialInput, _ name: String, limit: Int = maximumByteCount) throws -> String {
         // Room for a line that is too long in UTF-16 as well.
-        let buffer = IOBuffer(byteCount: 4 * maximumByteCount)
+        let buffer = IOBuffer(byteCount: 4 * limit)
         var filled = 0
         while filled < buffer.byteCount {
             let count = try input.read(into: buffer, filled..<buffer.byteCount)
             filled += count
             if count == 0 || hasLineEnd(buffer, (filled - count)..<filled) { break }
         }
-        return try password(in: [UInt8](copying: buffer.bytes.extracting(0..<filled)), name)
+        return try password(in: [UInt8](copying: buffer.bytes.extracting(0..<filled)), name, limit)
     }
 
     private static func hasLineEnd(_ buffer: IOBuffer, _ range: Range<Int>) -> Bool {
@@ -54,10 +54,10 @@ public enum PasswordInput {
     }
 
     /// The first line of a text with any byte order mark and line ends.
-    private static func password(in bytes: [UInt8], _ name: String) throws -> String {
+    private static func password(in bytes: [UInt8], _ name: String, _ limit: Int) throws -> String {
         let line = TextEncoding.utf8(bytes).prefix { $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r") }
-        if line.count > maximumByteCount {
-            throw CommandFailure("the password in \(name) is longer than \(maximumByteCount) bytes")
+        if line.count > limit {
+            throw CommandFailure("the password in \(name) is longer than \(limit) bytes")
         }
         guard let text = String(validating: line, as: UTF8.self) else {
             throw CommandFailure("the password in \(name) is not text")
