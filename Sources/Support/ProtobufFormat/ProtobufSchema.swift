@@ -3,6 +3,7 @@ public import TextFormats
 
 /// A .proto file with its imports, in the syntax proto2 or proto3.
 public struct ProtobufSchema: ParsedSchema {
+    public let footprint: Footprint
     let file: ProtoFile
     let pool: TypePool
     let linked: LinkedFile
@@ -13,7 +14,14 @@ public struct ProtobufSchema: ParsedSchema {
     public init(_ text: String, references: [ReferencedSchema]) throws(SchemaError) {
         file = try ImportLoader.parse(text)
         canonicalText = try ProtoPrinter.canonical(file)
-        (pool, linked) = try ImportLoader.link(file, references: references)
+        var footprint: Footprint
+        (pool, linked, footprint) = try ImportLoader.link(file, references: references)
+        footprint.ownByteCount += canonicalText.utf8.count
+        self.footprint = footprint
+    }
+
+    public func checkAsNew() throws(SchemaError) {
+        if let flaw = file.flaw ?? linked.missingImport { throw flaw }
     }
 
     public func text(_ form: SchemaForm) -> String {
@@ -43,7 +51,7 @@ public struct ProtobufSchema: ParsedSchema {
         try indexes.find(name).selector
     }
 
-    public func validate(_ payload: RawSpan) throws(SchemaError) {
+    public func validate(_ payload: RawSpan, stepsLeft: inout Int) throws(SchemaError) {
         let bytes = Span<UInt8>(_bytes: payload)
         let (type, start) = try indexes.read(bytes)
         do {
@@ -65,12 +73,18 @@ public struct ProtobufSchema: ParsedSchema {
         }
     }
 
-    public func encode(_ value: OrderedJSON, message: String?) throws(SchemaError) -> [UInt8] {
-        let (type, selector) = try indexes.find(message)
+    public func locatingEncode(_ value: OrderedJSON, message: String?) throws(EncodingFault) -> [UInt8] {
+        let (type, selector): (Int, [UInt8])
+        do {
+            (type, selector) = try indexes.find(message)
+        } catch {
+            throw EncodingFault(error)
+        }
         do {
             return try selector + RecordEncoder(pool: pool).encoded(value, message: type)
         } catch {
-            throw error.within(pool.messages[type].localName).schemaError
+            throw EncodingFault(
+                error.within(pool.messages[type].localName).schemaError, path: error.keys.reversed())
         }
     }
 }
