@@ -55,7 +55,8 @@ struct OtherRegistry {
     }
 
     private static func authorization(_ command: ParsedCommand, _ loginOfURL: String?) throws -> String? {
-        let login = try command.textIfGiven("compare-login").map { try PasswordInput.read(path: $0) } ?? loginOfURL
+        let login =
+            try command.textIfGiven("compare-login").map { try PasswordInput.read(path: $0) } ?? loginOfURL
         if let path = command.textIfGiven("compare-token") {
             if login != nil { throw CommandFailure("give the other registry a login or a token, not both") }
             return "Bearer " + (try PasswordInput.read(path: path, limit: tokenByteCount))
@@ -70,7 +71,8 @@ struct OtherRegistry {
     /// has routes below `/api`.
     func checkIsNot(_ own: RegistryCaller) async throws {
         let path = ["v1", "metadata", "id"]
-        guard let theirs = try? get(path, flag: nil), try await own.call("GET", path).printed == theirs.printed,
+        guard let theirs = try? get(path, flag: nil),
+            try await own.call("GET", path).printed == theirs.printed,
             (try? get(["api", "v1", "openapi.json"], flag: nil)) != nil
         else { return }
         throw CommandFailure("\(url) is this cluster; --compare needs the URL of the other registry")

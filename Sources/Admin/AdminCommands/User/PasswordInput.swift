@@ -37,7 +37,9 @@ public enum PasswordInput {
         return try input.withoutEcho { try firstLine(of: input, "the terminal") }
     }
 
-    private static func firstLine(of input: SequentialInput, _ name: String, limit: Int = maximumByteCount) throws -> String {
+    private static func firstLine(of input: SequentialInput, _ name: String, limit: Int = maximumByteCount)
+        throws -> String
+    {
         // Room for a line that is too long in UTF-16 as well.
         let buffer = IOBuffer(byteCount: 4 * limit)
         var filled = 0

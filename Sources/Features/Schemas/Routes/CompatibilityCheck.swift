@@ -51,13 +51,16 @@ struct CompatibilityCheck {
         let (level, source, parsed) = (configuration.level, try new.source(), try new.parsed())
         try RegistryError.translating(try parsed.checkAsNew())
         if level == .unchecked { return [] }
+        // Normalizing can drop a default of Avro, which readers then lack.
+        let reparsed = source.type == .avro ? try? ComparedSchema(submitted: source, state).parsed() : nil
+        let stored = reparsed ?? parsed
         for version in (versions ?? state.subjects[subject] ?? []).reversed() where !version.isDeleted {
             if let group = configuration.group,
                 version.schema.source.property(group) != source.property(group)
             {
                 continue
             }
-            let found = try compare(parsed, with: version)
+            let found = try compare(stored, with: version)
             if !found.isEmpty || !level.isTransitive { return found }
         }
         return []

@@ -40,17 +40,6 @@ extension RegistryState {
         return try parsed.get()
     }
 
-    /// Whether a schema prints as `text`, whose hash is given. Another registry may have stored it in
-    /// another layout.
-    func prints(_ schema: StoredSchema, _ form: SchemaForm, as text: String, _ hash: SchemaGUID) -> Bool {
-        if schema.source.text == text { return true }
-        if let known = schema.formHashes.withLock({ $0[form] }), known != hash { return false }
-        let printed = try? parsed(schema).text(form)
-        let own = printed.map { SchemaGUID(hashing: Array($0.utf8)) }
-        schema.formHashes.withLock { $0[form] = .some(own) }
-        return printed == text
-    }
-
     /// The direct and indirect references, each after those that it uses. A name counts only once.
     func resolve(_ references: [SchemaReference]) throws(SchemaError) -> [ReferencedSchema] {
         var resolved: [ReferencedSchema] = []

@@ -10,6 +10,7 @@ internal import RecordFormat
 struct RedpandaSequence: Sendable {
     /// At Redpanda, the next record had at least this offset.
     private var lowest: Int64 = 0
+    private var lastOffset: Int64 = -1
     private var isShifted = false
     /// These count only if the topic turns out to be a copy.
     private var doubtful: [TopicEntry] = []
@@ -26,6 +27,8 @@ struct RedpandaSequence: Sendable {
     /// The records that take effect with this one, in their order.
     mutating func admit(_ entry: TopicEntry) -> [TopicEntry] {
         guard let sequence = entry.sequence else { return [entry] }
+        let offset = entry.offset.rawValue
+        let previous = exchange(&lastOffset, with: offset)
         guard (entry.hasValue ? written.insert(entry.keyBytes) : deleted.insert(entry.keyBytes)).inserted
         else {
             isShifted = true
@@ -37,9 +40,8 @@ struct RedpandaSequence: Sendable {
             return entry.hasValue ? [] : [entry]
         }
         lowest = sequence.addingSaturated(1)
-        let offset = entry.offset.rawValue
-        // A record that follows a doubtful one at the same distance from its `seq` shows a shift.
-        if sequence < offset, !isShifted, sequence > doubtful.last?.offset.rawValue ?? -1 {
+        // A second late record shows a shift, unless its winner may be missing too.
+        if sequence < offset, !isShifted, doubtful.isEmpty || sequence > previous {
             doubtful.append(entry)
             return []
         }

@@ -9,8 +9,6 @@ final class StoredSchema: Sendable, Hashable {
     let guid: SchemaGUID
     let source: SchemaSource
     let fingerprints = Fingerprints()
-    /// The hashes of its printed forms, so that a look-up parses each version only once.
-    let formHashes = Locked<[SchemaForm: SchemaGUID?]>([:])
 
     /// - Parameter guid: the stored one, if the record has it.
     init(id: Int32, _ source: SchemaSource, guid: SchemaGUID? = nil) {
