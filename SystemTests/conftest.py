@@ -18,6 +18,7 @@ from stored_schemas import PROFILE_PORT
 def pytest_addoption(parser):
     parser.addoption("--dmq", type=Path, default=ROOT / ".build/release/dmq", help="the program to test")
     parser.addoption("--kafka", type=Path, help="an unpacked release of Kafka, for the tests marked kafka")
+    parser.addoption("--karapace", type=Path, help="a Python that has Karapace, for the test marked karapace")
     parser.addoption("--forbid-skips", action="store_true", help="count a skipped test as failed")
 
 
