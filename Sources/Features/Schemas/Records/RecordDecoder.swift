@@ -18,20 +18,21 @@ public struct RecordDecoder: Sendable {
         do throws(SchemaError) {
             let schema = try fetched.get()
             let parsed = try schema.source.type.parse(schema.source.text, references: schema.references)
-            schemas.add(
-                .success(parsed), for: id,
-                byteCount: schema.source.text.utf8.count + schema.references.byteCount)
+            schemas.add(.success(parsed), for: id, parsed.footprint)
         } catch {
-            schemas.add(.failure(error), for: id, byteCount: 0)
+            schemas.add(.failure(error), for: id, Footprint())
         }
+    }
+
+    /// The schema of an ID that is known.
+    public func schema(_ id: SchemaID) throws(SchemaError) -> any ParsedSchema {
+        guard let schema = try schemas[id]?.get() else { throw .invalidData("schema \(id) is unknown") }
+        return schema
     }
 
     /// Decodes a key or value whose ID is known.
     public func json(of framed: FramedPayload) throws(SchemaError) -> String {
-        guard let schema = try schemas[framed.id]?.get() else {
-            throw .invalidData("schema \(framed.id) is unknown")
-        }
-        return try schema.json(of: framed.payload)
+        try schema(framed.id).json(of: framed.payload)
     }
 }
 
