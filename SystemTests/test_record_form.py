@@ -133,7 +133,9 @@ def test_numbers_that_look_like_schema_ids_stay_as_they_are(source, target):
 
     def records(site):
         # A record that does not fit the topic's own schema is still one of that schema.
-        return [Record(0, 1, key, None, []) for key in keys] + [Record(0, 1, None, site.prefix("avro-value"), [])]
+        return [Record(0, 1, key, None, []) for key in keys] + [
+            Record(0, 1, None, site.prefix("avro-value"), [])
+        ]
 
     source.write("avro", records(source))
     target.run("produce t --from-json", source.run("consume avro -e --json"))
@@ -179,7 +181,9 @@ def test_a_new_topic_fits_the_export_and_a_small_one_is_refused_first(system):
 
     site.rest.create_topic("small", 2)
     error = site.run("produce small --from-json --file in", status=1)
-    assert "line 3 of in" in error and "alter small --partitions 5" in error and "nothing was written" in error
+    assert (
+        "line 3 of in" in error and "alter small --partitions 5" in error and "nothing was written" in error
+    )
     body = {"records": [{"partition": 0, "value": ""}, {"partition": 2, "value": ""}]}
     assert site.rest.post("storage/topics/small/records", body, 400)["record"] == 1
     assert site.read("small") == []
@@ -207,4 +211,6 @@ def test_a_terminal_gets_numbers_and_escapes_and_a_pipe_gets_bytes(system):
             shown += more
     os.close(screen)
     wanted = [("7", 8), ("-2", 4), ("abcd", 4), ("\\x00\\xffa", 3)]
-    assert shown.decode().splitlines() == [f"{key} {size} é\t\\u001b[2J \\u0007={key}" for key, size in wanted]
+    assert shown.decode().splitlines() == [
+        f"{key} {size} é\t\\u001b[2J \\u0007={key}" for key, size in wanted
+    ]

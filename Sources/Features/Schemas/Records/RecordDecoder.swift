@@ -4,7 +4,7 @@ internal import TextFormats
 /// Turns keys and values into JSON by their schema IDs. Its user fetches the schemas:
 ///
 ///     if !decoder.knows(framed.id) { decoder.learn(framed.id, fetch(framed.id)) }
-///     let json = try decoder.json(of: framed)
+///     let json = try decoder.schema(framed.id).json(of: framed.payload)
 public struct RecordDecoder: Sendable {
     private var schemas = BoundedCache<SchemaID, Result<any ParsedSchema, SchemaError>>()
 
@@ -28,11 +28,6 @@ public struct RecordDecoder: Sendable {
     public func schema(_ id: SchemaID) throws(SchemaError) -> any ParsedSchema {
         guard let schema = try schemas[id]?.get() else { throw .invalidData("schema \(id) is unknown") }
         return schema
-    }
-
-    /// Decodes a key or value whose ID is known.
-    public func json(of framed: FramedPayload) throws(SchemaError) -> String {
-        try schema(framed.id).json(of: framed.payload)
     }
 }
 

@@ -8,8 +8,7 @@ final class StoredSchema: Sendable, Hashable {
     let id: Int32
     let guid: SchemaGUID
     let source: SchemaSource
-    /// The hashes of its printed forms, so that a look-up parses each version only once.
-    let formHashes = Locked<[SchemaForm: SchemaGUID?]>([:])
+    let fingerprints = Fingerprints()
 
     /// - Parameter guid: the stored one, if the record has it.
     init(id: Int32, _ source: SchemaSource, guid: SchemaGUID? = nil) {
