@@ -130,6 +130,22 @@ def test_a_late_heartbeat_frees_no_task_that_its_member_has_started_since(system
     eventually(lambda: len(one.run()) == len(two.run()) == 1)
 
 
+def test_a_report_from_before_the_start_of_a_task_does_not_confirm_its_end(system):
+    site = with_records(system)
+    one, two = running(site), StreamsMember(site.address, counting("t"), "two")
+    assert two.run() == []
+    late = two.delayed()
+    eventually(lambda: len(one.run()) == len(two.run()) == 1)
+    # Without its input, the group takes all tasks away.
+    site.dmq("topic delete t")
+    eventually(lambda: one.run() == [])
+    assert two.run() == []
+    late.run()
+    assert late.epoch == two.epoch
+    two.run()
+    assert two.epoch > late.epoch
+
+
 def test_health_says_why_a_group_is_not_ready(system):
     site = with_records(system)
     site.commit(1, "app")

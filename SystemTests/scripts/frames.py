@@ -8,11 +8,19 @@ def text_field(value):
     return struct.pack(">h", len(value)) + value.encode()
 
 
+def connect(address):
+    host, port = address.split(":")
+    return socket.create_connection((host, int(port)))
+
+
 def request(address, key, version, body, client="test"):
+    with connect(address) as peer:
+        return request_on(peer, key, version, body, client)
+
+
+def request_on(peer, key, version, body, client="test"):
     """Sends a request of Kafka's protocol, and returns the response without its header."""
     frame = struct.pack(">hhi", key, version, 7) + text_field(client) + body
-    host, port = address.split(":")
-    with socket.create_connection((host, int(port))) as peer:
-        peer.sendall(struct.pack(">i", len(frame)) + frame)
-        answer = peer.makefile("rb")
+    peer.sendall(struct.pack(">i", len(frame)) + frame)
+    with peer.makefile("rb") as answer:
         return answer.read(struct.unpack(">i", answer.read(4))[0])[4:]

@@ -1,13 +1,14 @@
 """A member of a streams group (KIP-1071). Only Kafka's Java library has one."""
 
+import copy
 from dataclasses import dataclass
 from struct import pack, unpack
 
 from kafka_listener import Reader, varint
-from scripts.frames import request, text_field
+from scripts.frames import connect, request, request_on, text_field
 from scripts.waiting import wait_for
 
-OFFSET_COMMIT, FIND_COORDINATOR, HEARTBEAT = 8, 10, 88
+OFFSET_COMMIT, FIND_COORDINATOR, API_VERSIONS, HEARTBEAT = 8, 10, 18, 88
 COORDINATOR_ERRORS = (14, 15, 16)
 UNSUPPORTED_VERSION = 35
 NULL = NO_TAGS = b"\0"
@@ -67,6 +68,14 @@ class StreamsMember:
         # Active, standby and warm-up tasks: their names, and their lists as they were received.
         self.tasks = [[], [], []]
         self._lists = 3 * [array([])]
+        self._next_connection = None
+
+    def delayed(self):
+        """Returns a copy whose next heartbeat has the present state, on a connection that is opened now."""
+        past = copy.deepcopy(self)
+        past._next_connection = connect(self.coordinator)
+        request_on(past._next_connection, API_VERSIONS, 0, b"")
+        return past
 
     def beat(self):
         return wait_for("the coordinator", self._try_heartbeat)
@@ -90,7 +99,9 @@ class StreamsMember:
 
     def _ask(self, key, version, body):
         """Returns a reader behind the throttle time."""
-        return Reader(request(self.coordinator, key, version, NO_TAGS + body + NO_TAGS), 5)
+        with self._next_connection or connect(self.coordinator) as peer:
+            self._next_connection = None
+            return Reader(request_on(peer, key, version, NO_TAGS + body + NO_TAGS), 5)
 
     def _find_coordinator(self):
         found = request(self.bootstrap, FIND_COORDINATOR, 0, text_field(self.group))

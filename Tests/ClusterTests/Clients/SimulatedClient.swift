@@ -13,6 +13,7 @@ class SimulatedClient: CustomStringConvertible {
     unowned let simulation: ClusterSimulation
     var random: SeededGenerator
     private var links: [Int32: NodeLink] = [:]
+    private var formerLinks: [NodeLink] = []
     /// By partition; -1 where none is known.
     private(set) var leaders = [Int32](repeating: -1, count: ClusterSimulation.partitionCount)
     private var isAskingForLeaders = false
@@ -43,7 +44,7 @@ class SimulatedClient: CustomStringConvertible {
     func end() {
         let open = links.sorted { $0.key < $1.key }
         links = [:]
-        for link in open { link.value.close() }
+        for link in open.map(\.value) + formerLinks { link.close() }
         process.end()
     }
 
@@ -72,12 +73,27 @@ class SimulatedClient: CustomStringConvertible {
         return made
     }
 
+    /// Makes later requests use a new connection, and returns the old one, which stays open.
+    func giveUpLink(to node: Int32) -> NodeLink {
+        let former = link(to: node)
+        links[node] = nil
+        formerLinks.append(former)
+        return former
+    }
+
     /// - Parameter done: called once, with nil when there is no answer.
     func ask<Request: RequestMessage>(
         _ request: Request, _ versions: ClosedRange<Int16>, of node: Int32, milliseconds: Int64 = 700,
         _ done: @escaping (Answer<Request.Response>?) -> Void
     ) {
-        link(to: node).send(
+        ask(request, versions, on: link(to: node), milliseconds: milliseconds, done)
+    }
+
+    func ask<Request: RequestMessage>(
+        _ request: Request, _ versions: ClosedRange<Int16>, on link: NodeLink, milliseconds: Int64 = 700,
+        _ done: @escaping (Answer<Request.Response>?) -> Void
+    ) {
+        link.send(
             TypedExchange(request, versions: versions, pieces: [], milliseconds: milliseconds, sent: nil) {
                 result in done(try? result.get())
             })

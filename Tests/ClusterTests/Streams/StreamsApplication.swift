@@ -6,6 +6,7 @@ import KafkaProtocol
 /// found.
 enum PlantedStreamsBug: String, CaseIterable {
     case releasesEarly = "is active on two members"
+    case repeatsOldReports = "active on two members"
     case ignoresProcesses = "is twice in one process"
     case losesSubtopology = "no member runs 1_0"
 }
@@ -68,9 +69,9 @@ final class StreamsApplication {
     /// Compares the tasks of a member with those of the others.
     func check(_ member: StreamsThread) {
         guard member.hasSession else { return }
-        let own = member.certainTasks
+        let own = member.running
         for other in members where other !== member {
-            let held = other.certainTasks
+            let held = other.running
             if let task = own.active.intersection(held.active).min() {
                 simulation.fail("task \(task) is active on two members: \(member) and \(other)")
             }

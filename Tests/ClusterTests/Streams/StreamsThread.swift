@@ -1,6 +1,7 @@
 import Base
 import ClusterMetadata
 import KafkaProtocol
+import NodeLinks
 
 struct SimulatedTask: Hashable, Comparable, CustomStringConvertible {
     let subtopology: String
@@ -33,8 +34,8 @@ final class StreamsThread: SimulatedClient {
     private var epoch: Int32 = 0
     /// No coordinator may remove the member before this time.
     private var sessionEnd: UInt64 = 0
-    /// Heartbeats without an answer, which may still arrive and be accepted.
-    private var unanswered: [(epoch: Int32, tasks: Tasks)] = []
+    /// Heartbeats on connections that the member has given up. They arrive at the worst moment.
+    private var delayed: [(link: NodeLink, request: StreamsGroupHeartbeatRequest)] = []
 
     init(_ id: Int32, processID: String, _ simulation: ClusterSimulation, _ application: StreamsApplication)
         throws
@@ -46,9 +47,6 @@ final class StreamsThread: SimulatedClient {
 
     /// A member that is cut off goes on without a session. Only its commits are fenced.
     var hasSession: Bool { simulation.clock.monotonicNanoseconds() < sessionEnd }
-
-    /// The running tasks that no late heartbeat can report as closed.
-    var certainTasks: Tasks { unanswered.reduce(running) { $0.intersection($1.tasks) } }
 
     private var memberID: String { "member-\(process.id)-\(restartCount)" }
 
@@ -72,12 +70,13 @@ final class StreamsThread: SimulatedClient {
         // Closing tasks takes some heartbeats.
         if random.chance(1, in: 2) { run(assigned) }
         let reported = application.bug == .releasesEarly ? running.intersection(assigned) : running
+        let isNewReport = !delayed.contains { $0.request == heartbeat(reported) }
+        if epoch > 0, !isEnding, isNewReport, random.chance(1, in: 2) {
+            delayed.append((giveUpLink(to: coordinator), heartbeat(reported)))
+        }
         let sent = simulation.clock.monotonicNanoseconds()
         ask(heartbeat(reported), 0...0, of: coordinator, milliseconds: 1000) { [self] answer in
-            guard let body = answer?.body else {
-                unanswered.append((epoch, reported))
-                return later(20...80, start)
-            }
+            guard let body = answer?.body else { return later(20...80, start) }
             switch body.errorCode {
             case .none:
                 take(body, sent: sent)
@@ -120,8 +119,6 @@ final class StreamsThread: SimulatedClient {
         if simulation.metadata.topics["__consumer_offsets"]?.partitions[0].leader == coordinator {
             // The timers of a lane are less exact than the simulation's clock.
             sessionEnd = sent + (StreamsApplication.sessionMilliseconds - 50) * 1_000_000
-            // From now on, the coordinator recognizes joins and heartbeats of earlier epochs as late.
-            unanswered.removeAll { [epoch] in $0.epoch < epoch }
         }
         epoch = response.memberEpoch
         if let active = response.activeTasks, let standby = response.standbyTasks {
@@ -133,6 +130,18 @@ final class StreamsThread: SimulatedClient {
                 active: running.active.union(assigned.active),
                 standby: running.standby.union(assigned.standby)))
         application.check(self)
+        if running != assigned { deliverDelayed() }
+    }
+
+    private func deliverDelayed() {
+        for (link, request) in delayed {
+            if application.bug == .repeatsOldReports {
+                ask(request, 0...0, of: coordinator) { _ in }
+            } else if link.isReady {
+                ask(request, 0...0, on: link) { _ in link.close() }
+            }
+        }
+        delayed = []
     }
 
     private func run(_ tasks: Tasks) {
@@ -155,7 +164,6 @@ final class StreamsThread: SimulatedClient {
         }
         dropTasks()
         restartCount += 1
-        unanswered = []
         later(50...800, start)
     }
 }

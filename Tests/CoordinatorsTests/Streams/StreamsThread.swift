@@ -35,6 +35,7 @@ final class StreamsThread {
     var join: StreamsGroupHeartbeatRequest
     var epoch: Int32 = 0
     var running: TaskSet = []
+    var caller = GroupRequest.caller(0)
     private var reported: TaskSet?
     private var endpointEpoch: Int32 = 0
     private(set) var missingTopics: [String] = []
@@ -63,7 +64,7 @@ final class StreamsThread {
                 warmupTasks: tasks?.lists(.warmup), clientTags: nil)
         }
         edit(&request)
-        let reply = node.ask(.streamsHeartbeat(request, GroupRequest.caller(0)))
+        let reply = node.ask(.streamsHeartbeat(request, caller))
         reported = nil
         guard case .streamsHeartbeat(let response, let missing) = reply.value, !losesResponse else {
             return .bare(.networkException)

@@ -18,6 +18,19 @@ struct GroupRefusal: Error {
     }
 }
 
+/// What the coordinator remembers of the heartbeats of one member.
+struct ConsumerHeartbeats {
+    var order = HeartbeatOrder<PartitionSet>()
+    var isToldTwice = false
+
+    /// Whether this response must include the member's assignment. That is sent in two responses in a row,
+    /// because the first may answer a request that the client has given up on.
+    mutating func tells(anew: Bool) -> Bool {
+        defer { isToldTwice = !anew }
+        return anew || !isToldTwice
+    }
+}
+
 /// Handling of ConsumerGroupHeartbeat, with which members join, leave and get their assignments (KIP-848).
 extension GroupMachine {
     func heartbeat(
@@ -116,15 +129,18 @@ extension GroupMachine {
         let hasNewMatches = checkPermissions(of: updated, caller, &draft, now)
         bringUpToDate(&draft, isNewSubscription || hasNewMatches, now)
         let key = MemberKey(group: request.groupID, member: id)
-        let highestEpoch = heartbeatOrders[key, default: HeartbeatOrder()].note(
-            request.memberEpoch, stored: (member.epoch, member.previousEpoch))
-        let mayBeLate = request.memberEpoch < highestEpoch
+        // The report may be kept, so the client must not decide its size.
+        let held = owned?.filter { member.assigned.contains($0, $1) || member.revoking.contains($0, $1) }
+        let verdict = consumerHeartbeats[key, default: .init()].order.note(
+            epoch: request.memberEpoch, held, from: caller,
+            stored: (member.epoch, member.previousEpoch, member.state == .unrevoked))
+        let mayBeLate = request.memberEpoch < verdict.highestEpoch
         // librdkafka does not confirm an empty assignment in the response to a join. So a member that would
         // keep nothing gets its partitions back, and revokes them after its next heartbeat.
         let isPostponed =
             mayBeLate && !isNewSubscription && !hasNewMatches && !updated.assigned.isEmpty
             && !updated.assigned.intersects(draft.target(of: id))
-        let next = isPostponed ? updated : draft.reconcile(updated, owned: mayBeLate ? nil : owned)
+        let next = isPostponed ? updated : draft.reconcile(updated, owned: verdict.owned)
         note(next, before: member, in: request.groupID, now)
         // If the records create or convert the group, write them atomically, so that a crash cannot leave
         // half a group.
@@ -138,22 +154,13 @@ extension GroupMachine {
         let isAssignmentNew =
             isJoining
             ? !next.assigned.isEmpty : member.epoch != request.memberEpoch || next.assigned != member.assigned
-        let isTold = tells(key, isAssignmentNew) || isJoining || isWhole
+        let isDue = consumerHeartbeats[key, default: .init()].tells(
+            anew: isAssignmentNew || verdict.isOnOldConnection)
+        let isTold = isDue || isJoining || isWhole
         return ConsumerGroupHeartbeatResponse(
             memberID: id, memberEpoch: next.epoch,
             heartbeatIntervalMilliseconds: Int32(clamping: heartbeatInterval(of: request.groupID)),
             assignment: isTold ? next.assigned.heartbeatAssignment : nil)
-    }
-
-    /// Whether this heartbeat response must include the member's assignment. A changed assignment
-    /// (`isAssignmentNew`) is sent in two responses in a row, because the first may answer a request that the
-    /// client has given up on.
-    private func tells(_ key: MemberKey, _ isAssignmentNew: Bool) -> Bool {
-        if isAssignmentNew {
-            toldTwice.remove(key)
-            return true
-        }
-        return toldTwice.insert(key).inserted
     }
 
     /// Formats 16 random bytes as a member ID, in the same way as Kafka's clients.

@@ -121,12 +121,7 @@ extension GroupMachine {
 
     private func stopWaiting(_ key: MemberKey) {
         for wait in [MemberWait.session, .revocation, .join, .sync] { stopWaiting(wait, key) }
-        forgetHeartbeats(of: key)
-    }
-
-    private func forgetHeartbeats(of key: MemberKey) {
-        toldTwice.remove(key)
-        heartbeatOrders[key] = nil
+        consumerHeartbeats[key] = nil
     }
 
     func consumerTimer(
@@ -139,7 +134,8 @@ extension GroupMachine {
         }
         waits[name] = nil
         guard let group = consumerGroups[name.key.group], group.members[name.key.member] != nil else {
-            return forgetHeartbeats(of: name.key)
+            consumerHeartbeats[name.key] = nil
+            return
         }
         remove([name.key.member], from: group, now, &effects)
     }
@@ -152,6 +148,7 @@ extension GroupMachine {
             let key = MemberKey(group: group.id, member: member.id)
             if waits[WaitKey(key: key, wait: .session)] == nil {
                 touch(key, now, timeout: member.classicSession)
+                consumerHeartbeats[key] = ConsumerHeartbeats(order: .init(since: now.monotonicMilliseconds))
             }
             if member.state == .unrevoked && waits[WaitKey(key: key, wait: .revocation)] == nil {
                 wait(.revocation, key, Int64(max(member.rebalanceTimeout, 0)), now)

@@ -23,10 +23,7 @@ public final class GroupMachine: CoordinatorMachine {
     /// The running time-outs of consumer group members. `deadline` is when the time-out expires. `timer` is
     /// when its scheduled timer fires, which is earlier if the deadline has since been extended.
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
-    /// The consumer group members whose heartbeat responses can omit the assignment. Each new assignment is
-    /// sent twice in case one response is lost, and these members have been sent theirs twice.
-    var toldTwice: Set<MemberKey> = []
-    var heartbeatOrders: [MemberKey: HeartbeatOrder] = [:]
+    var consumerHeartbeats: [MemberKey: ConsumerHeartbeats] = [:]
     let environment: any GroupEnvironment
     /// The steps that matching an expression against all topics may take. Tests lower it.
     var patternCostLimit = TopicPattern.costLimit

@@ -8,6 +8,8 @@ public struct GroupCaller: Sendable {
     public let clientHost: String
     /// The API version of the request.
     public let version: Int16
+    /// When the client's connection was opened, in monotonic milliseconds.
+    public var connectionTime = Int64.max
     /// Whether a mirror of this cluster asks, and not a client.
     public var isMirror = false
     /// Decides which topics a regular expression may match for this client; nil for all topics.

@@ -19,7 +19,9 @@ final class StreamsGroup: HeartbeatGroup {
         /// Whether the member has reported that it runs exactly its assignment. Until then every response
         /// repeats the assignment, because responses can be lost.
         var isConfirmed = false
-        var order = HeartbeatOrder()
+        var order: HeartbeatOrder<TaskSet>
+
+        init(_ now: CoordinatorMoment) { order = HeartbeatOrder(since: now.monotonicMilliseconds) }
 
         var deadline: Int64 { min(heartbeatDeadline, revocationDeadline) }
     }

@@ -135,14 +135,14 @@ final class StreamsGroups {
     private func restartDeadlines(of id: String, in group: StreamsGroup, _ now: CoordinatorMoment) {
         guard let member = group.members[id] else { return }
         let timeout = Int64(max(member.metadata.rebalanceTimeoutMilliseconds, 0))
-        group.sessions[id, default: .init()].revocationDeadline =
+        group.sessions[id, default: .init(now)].revocationDeadline =
             member.current.revoking.isEmpty ? .max : now.deadline(after: timeout)
         extendSession(of: id, in: group, now)
     }
 
     private func extendSession(of id: String, in group: StreamsGroup, _ now: CoordinatorMoment) {
         guard group.members[id] != nil else { return }
-        group.sessions[id, default: .init()].heartbeatDeadline = now.deadline(
+        group.sessions[id, default: .init(now)].heartbeatDeadline = now.deadline(
             after: environment.streamsSettings(of: group.id).session)
         wake(group, at: group.sessions[id]?.deadline)
     }

@@ -127,8 +127,9 @@ struct StreamsHeartbeat {
                 assign(epoch: epoch, now)
             }
         }
-        reconcile()
-        return response()
+        let verdict = noteOrder(caller)
+        reconcile(verdict)
+        return response(report: verdict.report)
     }
 
     private var isSuccessor: Bool { ExactName(formerID) != ExactName(request.memberID) }
@@ -185,10 +186,17 @@ struct StreamsHeartbeat {
         records.append(.target(member: id, value))
     }
 
-    private mutating func reconcile() {
+    private func noteOrder(_ caller: GroupCaller) -> HeartbeatOrder<TaskSet>.Verdict {
+        let current = member.current
+        // The report may be kept, so the client must not decide its size.
+        let verdict = group.sessions[request.memberID]?.order.note(
+            epoch: request.memberEpoch, owned?.filter(current.holds), from: caller,
+            stored: (current.epoch, current.previousEpoch, current.state == .unrevoked))
+        return verdict ?? .init(highestEpoch: request.memberEpoch, report: owned, owned: owned)
+    }
+
+    private mutating func reconcile(_ verdict: HeartbeatOrder<TaskSet>.Verdict) {
         var current = member.current
-        let (sent, stored) = (request.memberEpoch, (current.epoch, current.previousEpoch))
-        let highestEpoch = group.sessions[request.memberID]?.order.note(sent, stored: stored) ?? sent
         let hasMoved = member.metadata.processID != former?.metadata.processID
         if request.isJoining, hasMoved || current.epoch == ConsumerMember.pausingEpoch {
             // The member has restarted, perhaps in another process, so each task is checked again.
@@ -196,16 +204,16 @@ struct StreamsHeartbeat {
             current.state = .unreleased
         }
         if !current.isReconciled(to: targetEpoch) { workCount += target.count }
-        current.reconcile(to: target, epoch: targetEpoch, owned: sent < highestEpoch ? nil : owned) {
+        current.reconcile(to: target, epoch: targetEpoch, owned: verdict.owned) {
             group.isFree($0, for: formerID, in: member.metadata.processID)
         }
         if current == former?.current { return }
-        current.previousEpoch = highestEpoch
+        current.previousEpoch = verdict.highestEpoch
         member.current = current
         records.append(.current(member: request.memberID, current.value))
     }
 
-    private mutating func response() -> StreamsGroupHeartbeatResponse {
+    private mutating func response(report: TaskSet?) -> StreamsGroupHeartbeatResponse {
         let (id, assigned) = (request.memberID, member.current.assigned)
         var response = StreamsGroupHeartbeatResponse(member: id, epoch: member.current.epoch)
         response.heartbeatIntervalMilliseconds = Int32(clamping: settings.heartbeat)
@@ -213,7 +221,10 @@ struct StreamsHeartbeat {
             .init(statusCode: $0.code.rawValue, statusDetail: $0.text)
         }
         let isNews = request.isJoining || assigned != former?.current.assigned
-        if isNews || owned != nil { group.sessions[id]?.isConfirmed = !isNews && owned == assigned }
+        let running = owned ?? report
+        if isNews || running != nil {
+            group.sessions[id]?.isConfirmed = !isNews && report != nil && running == assigned
+        }
         if group.sessions[id]?.isConfirmed != true {
             response.activeTasks = assigned.lists(.active)
             response.standbyTasks = assigned.lists(.standby)

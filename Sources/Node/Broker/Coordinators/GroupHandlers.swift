@@ -263,7 +263,8 @@ extension RequestContext {
 
     /// The caller, as groups store it.
     var groupCaller: GroupCaller {
-        GroupCaller(
-            clientID: caller.clientID, clientHost: "/\(caller.host)", version: version)
+        var result = GroupCaller(clientID: caller.clientID, clientHost: "/\(caller.host)", version: version)
+        result.connectionTime = Int64(caller.connectionTime / 1_000_000)
+        return result
     }
 }

@@ -41,7 +41,8 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     func connectionOpened(_ connection: Connection) {
         connection.context = ConnectionState(
-            connection, isWatched: advertised != nil && !connection.isWithinProcess,
+            connection, openedAt: core.lane.timeSource.monotonicNanoseconds(),
+            isWatched: advertised != nil && !connection.isWithinProcess,
             principals: principals(of: connection), authentication(of: connection))
     }
 

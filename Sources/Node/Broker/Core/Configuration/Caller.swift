@@ -20,11 +20,15 @@ final class Caller: Sendable {
     let usesDelegationToken: Bool
     /// The same for all attempts of one forwarded request, see `CreateTopics.retryToken`.
     let retryToken: UInt64?
+    /// When the connection was opened, on the lanes' clock. Forwarded requests have the highest value.
+    let connectionTime: UInt64
 
     init(
         principal: Principal = .anonymous, formerPrincipal: Principal? = nil, host: HostAddress,
-        clientID: String, usesDelegationToken: Bool = false, retryToken: UInt64? = nil
+        clientID: String, usesDelegationToken: Bool = false, retryToken: UInt64? = nil,
+        connectionTime: UInt64 = .max
     ) {
+        self.connectionTime = connectionTime
         self.retryToken = retryToken
         self.principal = principal
         self.formerPrincipal = formerPrincipal
@@ -38,7 +42,7 @@ final class Caller: Sendable {
     func with(retryToken: UInt64) -> Caller {
         Caller(
             principal: principal, formerPrincipal: formerPrincipal, host: host, clientID: clientID,
-            usesDelegationToken: usesDelegationToken, retryToken: retryToken)
+            usesDelegationToken: usesDelegationToken, retryToken: retryToken, connectionTime: connectionTime)
     }
 
     /// The same caller under the client ID of another request. Clients rarely change it within a connection.
@@ -47,7 +51,7 @@ final class Caller: Sendable {
             ? self
             : Caller(
                 principal: principal, formerPrincipal: formerPrincipal, host: host, clientID: clientID,
-                usesDelegationToken: usesDelegationToken)
+                usesDelegationToken: usesDelegationToken, connectionTime: connectionTime)
     }
 }
 

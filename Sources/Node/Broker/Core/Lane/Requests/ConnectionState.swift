@@ -29,7 +29,7 @@ final class ConnectionState {
 
     /// - Parameter principals: of the client's certificate; a login with SASL replaces them.
     init(
-        _ connection: Connection, isWatched: Bool,
+        _ connection: Connection, openedAt time: UInt64, isWatched: Bool,
         principals: (current: Principal, former: Principal?) = (.anonymous, nil),
         _ authentication: ConnectionAuthentication? = nil
     ) {
@@ -37,7 +37,7 @@ final class ConnectionState {
         isGuarded = authentication != nil
         caller = Caller(
             principal: principals.current, formerPrincipal: principals.former, host: connection.peer.host,
-            clientID: "")
+            clientID: "", connectionTime: time)
         self.isWatched = isWatched
         if let authentication { connection.limitFrames(byteCount: authentication.requestByteCount) }
     }
@@ -49,7 +49,8 @@ final class ConnectionState {
         isGuarded = authentication.mustWatchSession
         caller = Caller(
             principal: principal, formerPrincipal: authentication.formerPrincipal, host: caller.host,
-            clientID: caller.clientID, usesDelegationToken: authentication.usesDelegationToken)
+            clientID: caller.clientID, usesDelegationToken: authentication.usesDelegationToken,
+            connectionTime: caller.connectionTime)
     }
 
     /// The sender of a request on this connection.
