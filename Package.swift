@@ -256,7 +256,7 @@ let layers: [[Target]] = [
                 "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
                 "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names",
                 "ObjectStore", "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security",
-                "Settings", "SystemIO", "TextFormats",
+                "Settings", "SystemIO", "TextFormats", "WebClient",
             ]),
         library(
             "KafkaTools",
