@@ -65,7 +65,7 @@ def test_schemas_are_registered_and_compared_and_decode_records_behind_a_proxy(s
 
 @pytest.mark.seconds(15)
 def test_records_and_dead_letters_are_produced_with_their_schemas_edited_and_resent(system):
-    broker = system.broker(SMALL)
+    broker = system.broker({**SMALL, "log.message.timestamp.after.max.ms": 2**63 - 1})
     system.script("console_produce.py", broker.address, system.dmq, system.new_path("downloads"))
     assert broker.stop() == 0
 

@@ -152,6 +152,9 @@ def check_new_records(user: Writer) -> None:
     assert user.fault() == ['{\n"note": "山田" ', ""]
     user.enter("Value", '{"id": 1, "note": "", "items": [{}]}')
     assert user.fault()[0].endswith("[{")
+    user.enter("Value", json.dumps({**order, "id": "x", "items": [{"count": 1}] * 50}, indent=2))
+    assert user.fault()[1] == '"x"'
+    assert user.control("Value", "it.scrollTop") < 30
     order["items"] = [{"count": 2}]
     user.enter("Value", json.dumps(order))
     user.send(str(LARGEST), "preview")
@@ -208,7 +211,7 @@ def check_unedited_parts(user: Writer) -> None:
     key, value = struct.pack(">q", LARGEST - 1), b'{"name": "J\\u00f8rgensen",\r\n "paid": false}'
     headers = [("a", b"\xff\0"), ("a", None), ("a", b""), ("b=\n", b"1\r2\r\n"), (MARKUP, b"\0\0\0\7")]
     user.write("odd", key=key, value=value, headers=headers, partition=2)
-    user.begin("odd", "Edit and resend", "partition=2&offset=0&value=Jørgensen")
+    user.begin("odd", "Edit and resend", "partition=2&offset=0")
     assert texts(user, ".records > tbody > tr > [data-label=Key]") == [f"{LARGEST - 1} Long"]
     assert "Jørgensen" in texts(user, "[data-label=Value]")[0]
     user.replace("false", "true")

@@ -69,6 +69,12 @@ def main(address, dmq, *options):
             go(person, page, text)
             browser.wait("document.querySelector('h1') !== null")
             check_page(person, buttons)
+        # Writing with a schema needs no permission to read.
+        subprocess.run([dmq, "schema", "register", "jobs-value", *options], input=b'"long"', check=True)
+        go(person, "topics/jobs", "Produce record")
+        for button in ("Produce record", "Insert sample value", "Preview", "Produce"):
+            person.press(button)
+        person.sees("Written at offset 0")
         assert browser.faults == [], browser.faults
 
 

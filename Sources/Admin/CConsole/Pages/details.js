@@ -28,7 +28,7 @@ export function partLine(content, json, kind) {
     const number = json == null && kind === 'auto' && asNumber(content);
     if (number) return h('bdi.line.mono', number);
     const text = json ?? (kind === 'hex' ? null : textOfBytes(content)) ?? compactHex(content);
-    return h('bdi.line.mono', coloured((kind === 'text' ? text : unescaped(text)).slice(0, 300).replace(/[\n\t]/g, ' ')));
+    return h('bdi.line.mono', coloured((kind === 'text' ? text : unescaped(text)).slice(0, 300).replace(/\r?\n|\t/g, ' ')));
 }
 
 // Text of any length: the beginning, and the rest when asked for.
@@ -45,7 +45,8 @@ function longBlock(text) {
 function plainBlock(content) {
     if (content === null) return h('p.quiet', 'null');
     const number = asNumber(content, compactHex(content));
-    return number ? h('pre', number) : longBlock(plainText(content));
+    if (number) return h('pre', number);
+    return longBlock(content.length <= 16 && textOfBytes(content) === null ? hexOfBytes(content) : plainText(content));
 }
 
 // The key or the value under a heading. A pasted schema comes first, then the registered one.

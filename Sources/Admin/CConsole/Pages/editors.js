@@ -33,10 +33,12 @@ function textEditor(control, { title, part, original, encodings, chosen, changed
         fault.textContent = visible(message);
         control.setAttribute('aria-invalid', String(Boolean(message)));
     };
+    // Until the user types, another encoding shows the same bytes if it can, and else takes the first text.
+    const first = originalText() ?? '';
     let filled = '';
     const update = () => {
         if (control.value === filled) {
-            control.value = originalText() ?? filled;
+            control.value = originalText() ?? first;
             filled = control.value;
         }
         control.disabled = choice.value === 'none';

@@ -8,6 +8,7 @@ import { api, get } from './api.js';
 import { hexOfBytes, isReadable, numberOfBytes, numberType, textOfBytes } from './bytes.js';
 import { indented } from './decoders.js';
 import { bytesOf, fieldsOfBytes } from './parts.js';
+import { permissionsOn } from './permissions.js';
 import { formats } from './registration.js';
 
 // The registry waits long for a leader, and a topic can be written without it.
@@ -37,7 +38,7 @@ const integer = (name, bits) => ({
 });
 
 export const plainEncodings = {
-    text: { name: 'Text', read: reading(textOfBytes), write: (text, part) => ({ [part]: text }) },
+    text: { name: 'Text', read: reading((bytes) => isReadable(bytes) ? textOfBytes(bytes) : null), write: (text, part) => ({ [part]: text }) },
     hex: { name: 'Hexadecimal', read: reading((bytes) => hexOfBytes(bytes).slice(2).replace(/..(?!$)/g, '$& ')), write: writeHex },
     long: integer('Long', 64),
     integer: integer('Integer', 32),
@@ -65,6 +66,13 @@ async function encodingOfRecord(record, part, title) {
     const schema = await lookUp(schemaGuid ? api`/schemas/guids/${schemaGuid}` : api`/schemas/ids/${schemaId}`);
     return schemaEncoding(schema, `schema ${schemaId ?? schemaGuid.slice(0, 8)}, ${title}`,
         schemaGuid ? named : { id: schemaId }, { message: named?.message });
+}
+
+// They tell how the topic's producers encode. A user who may only write goes by the subjects alone.
+export async function newestRecords(topic) {
+    if (!(await permissionsOn(topic))('Read', 'topic')) return [];
+    const path = api`/api/v1/storage/topics/${topic}/records?order=newest&limit=10&decode=true&previewBytes=16`;
+    return get(path, AbortSignal.timeout(patienceMilliseconds)).then((answer) => answer.records, () => []);
 }
 
 /* Resolves with { encodings, usual, problem } for the key or value of a record for a topic. `usual` names the encoding

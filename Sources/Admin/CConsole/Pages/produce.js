@@ -5,7 +5,7 @@ import { api, get, post } from './api.js';
 import { recordParts } from './details.js';
 import { headersEditor, partEditor } from './editors.js';
 import { button, confirm, data, dialog, field, h, options, refusal } from './elements.js';
-import { encodingsFor } from './encodings.js';
+import { encodingsFor, newestRecords } from './encodings.js';
 import { lastHeader, partNames, schemaHeaderName, storedRecord } from './parts.js';
 import { permissionsOn } from './permissions.js';
 import { count } from './text.js';
@@ -18,7 +18,7 @@ const letterPrefix = '__dlq.errors.';
 function topicDestination(topic, partitionCount, original) {
     const partition = h('select', options([
         // Producers differ in how they hash keys, and a key's records must stay together.
-        ...original ? [['same', `${original.partition} as before, or by key if that changes`]] : [],
+        ...original ? [['same', `${original.partition} as before; by key if the key changes`]] : [],
         ['key', 'By key'], ...Array.from({ length: partitionCount }, (_, number) => [number, number])]));
     const path = api`/api/v1/storage/topics/${topic}`;
     async function prepare(edited, isKeyUnchanged) {
@@ -58,10 +58,6 @@ async function queueDestination(group, letter) {
     return { topic, original, prepare };
 }
 
-// They tell how the topic's producers encode. A user who may only write goes by the subjects alone.
-const newestRecords = (topic) => get(api`/api/v1/storage/topics/${topic}/records?order=newest&limit=10&decode=true&previewBytes=16`)
-    .then((answer) => answer.records, () => []);
-
 async function recordForm({ topic, original, controls, prepare }, close) {
     const newest = await newestRecords(topic);
     const [key, value] = await Promise.all(partNames.map(async (part) =>
@@ -97,6 +93,8 @@ async function recordForm({ topic, original, controls, prepare }, close) {
         try {
             await send();
         } catch (error) {
+            // The node numbers the records of a request.
+            error.message = error.message.replace(/^Record 0: (.)/, (_, first) => first.toUpperCase());
             const editor = error.code === 'schema_mismatch' && editors.get(error.details.part);
             if (editor) editor.refuse(error.message, error.details);
             else failure.append(refusal(error));

@@ -53,7 +53,11 @@ export function recordsTab(view, content, topic) {
     const stop = () => { state.run += 1; finish(); };
     const save = button('Download', downloadAll, { class: 'end', title: 'Save the listed records as JSON Lines' });
     const partitionCount = () => partition.options.length - 1;
-    const written = () => { if (!state.isTailing) search(); };
+    const written = () => {
+        // The button of an opened record is about to go.
+        write.focus();
+        if (!state.isTailing) search();
+    };
     // Enabled when the partitions are known.
     const write = h('button', { type: 'button', disabled: true, onclick: async () => {
         if (await produce(topic, partitionCount())) written();
