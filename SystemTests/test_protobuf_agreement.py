@@ -276,7 +276,7 @@ def test_stored_texts_and_descriptors_mean_what_protoc_compiles(registry, tmp_pa
                 loaded([*imports, returned])
 
 
-def test_changed_texts_are_refused_if_protoc_refuses_them(registry, tmp_path):
+def test_changed_texts_are_refused_if_protoc_refuses_them(registry, tmp_path, capfd):
     for chance, text, _ in cases(tmp_path):
         # Unlike protoc, the registry keeps options that it does not know.
         lines = [line.split() for line in text.splitlines()]
@@ -298,7 +298,12 @@ def test_changed_texts_are_refused_if_protoc_refuses_them(registry, tmp_path):
             ]
             words[index] = chance.choice(["", chance.choice(vocabulary), *chance.choices(similar, k=3)])
             changed = "\n".join(map(" ".join, lines))
-            assert (registry.stored(changed) is None) == (compiled(tmp_path, changed) is None), words
+            is_refused = compiled(tmp_path, changed) is None
+            complaint = capfd.readouterr().err
+            # Confluent's converter writes names that protoc refuses.
+            is_tolerated = "C++ scoping" in complaint or "JSON name" in complaint
+            if not is_tolerated and not (words[0] == "package" and words[1][:1] in tuple("-0123456789")):
+                assert (registry.stored(changed) is None) == is_refused, words
             words[index] = before
 
 

@@ -68,8 +68,10 @@ final class CheckScheduler {
 
     func close() { (checks, briefQueue, costlyQueue) = ([:], [], []) }
 
-    private func enqueue(_ topic: String) {
-        if costlyTopics.contains(topic) { costlyQueue.append(topic) } else { briefQueue.append(topic) }
+    private func enqueue(_ topic: String, needsThread: Bool = false) {
+        // A topic that was costly last time skips the brief turn, unless it would have to wait for that.
+        let skips = costlyTopics.contains(topic) && costlyQueue.count < freeThreads.count
+        if needsThread || skips { costlyQueue.append(topic) } else { briefQueue.append(topic) }
     }
 
     private func beginTurns() {
@@ -107,6 +109,10 @@ final class CheckScheduler {
             conclude(check, validations)
         }
         checks[topic]?.removeFirst(outcome.validations.count)
-        if checks[topic]?.isEmpty == false { enqueue(topic) } else { checks[topic] = nil }
+        if checks[topic]?.isEmpty == false {
+            enqueue(topic, needsThread: outcome.validations.isEmpty)
+        } else {
+            checks[topic] = nil
+        }
     }
 }
