@@ -74,4 +74,5 @@ def test_costly_batches_hold_no_other_topic(system):
     # All those threads are taken now.
     assert is_accepted(cluster, "other", small)
     assert not any(answer.done() for answer in pending)
-    cluster.stop(1, kills=True)
+    # The checks would take minutes to end by themselves.
+    assert cluster.stop(1) == [0]

@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: [
-        "message N { int32 a = 1; }", "message N { reserved 2, 5 to 7, 'old'; }", "enum E { A = 0; B = 0; }",
+        "message N { reserved 2, 5 to 7, 'old'; }", "enum E { A = 0; B = 0; }",
         "import 'validate/validate.proto';",
     ])
     func aFlawedProtobufTextIsReadButIsNoNewSchema(flaw: String) throws {
@@ -49,7 +49,8 @@ import Testing
     func aMapReadsItsEntriesAsPlainMessages(type: String, isCompatible: Bool) throws {
         let map = try SchemaType.protobuf.schema("message M { map<string, \(type)> n = 1; }")
         let plain = try SchemaType.protobuf.schema(
-            "message M { repeated NEntry n = 1; message NEntry { string key = 1; int32 value = 2; } }")
+            "syntax = 'proto3'; message M { repeated NEntry n = 1; "
+                + "message NEntry { string key = 1; int32 value = 2; } }")
         #expect(try map.reads(plain) == isCompatible)
         #expect(try plain.reads(map) == isCompatible)
     }

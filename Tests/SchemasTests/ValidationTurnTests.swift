@@ -44,6 +44,15 @@ import Testing
         try expectCostly([0x80, 0x40, 0])
     }
 
+    @Test func anAbandonedCheckEndsEarly() throws {
+        register(.avro, "{'type':'array','items':'null'}")
+        let many = try batch([0x80, 0x40, 0], count: 100)
+        var (turn, wasAsked) = (ValidationTurn(registry.state, isBrief: false), false)
+        turn.isAbandoned = { exchange(&wasAsked, with: true) }
+        let found = turn.check(many.span.bytes, Self.payloads)
+        #expect((1..<50).contains(found?.recordIndexes.first ?? 0))
+    }
+
     @Test func nestedAlternativesCount() throws {
         register(.json, "{'oneOf':[{'items':{'$ref':'#'}},{'items':{'$ref':'#'},'not':{}}]}")
         try expectCostly(Array("[[[[[[[[[]]]]]]]]]".utf8))

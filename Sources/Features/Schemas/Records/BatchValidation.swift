@@ -28,7 +28,7 @@ public struct BatchValidation: Sendable {
         let limit = budget.stepsLeft
         // One violation decides, so the search for further ones gets only a part of the budget.
         var faultStepsLeft = 2_000_000 + SchemaLimits.stepCount(forByteCount: batches.byteCount)
-        budget.stepsLeft -= batches.byteCount / 64
+        budget.spend(batches.byteCount / 64)
         do throws(RecordBatchError) {
             try RecordBatch.forEachBatch(in: batches) { batch, header throws(RecordBatchError) in
                 if budget.isSpent || faultStepsLeft < 0 { return }
@@ -36,8 +36,7 @@ public struct BatchValidation: Sendable {
                 guard RecordBatch.checksum(of: batch) == header.crc else { return }
                 var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
                 while faultStepsLeft >= 0, let record = try cursor.next() {
-                    budget.stepsLeft -=
-                        4 + record.headerCount + record.byteCount / (rule.checksPayloads ? 2 : 16)
+                    budget.spend(4 + record.headerCount + record.byteCount / (rule.checksPayloads ? 2 : 16))
                     if budget.isSpent { return }
                     let before = budget.stepsLeft
                     var problem: String?
@@ -48,7 +47,7 @@ public struct BatchValidation: Sendable {
                     if budget.isSpent { return }
                     if let problem {
                         addViolation(index, problem)
-                        budget.stepsLeft -= min(Self.violationStepCount, budget.stepsLeft)
+                        budget.spend(min(Self.violationStepCount, budget.stepsLeft))
                         faultStepsLeft -= before - budget.stepsLeft
                     }
                     index += 1

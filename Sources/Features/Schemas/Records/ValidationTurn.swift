@@ -13,6 +13,9 @@ public struct ValidationTurn {
     /// A turn on a thread of its own begins no further check after these.
     private static let longStepCount = 20_000_000
 
+    /// Is asked now and then. If it says yes, the results are of no use.
+    public var isAbandoned: () -> Bool = { false }
+
     private let state: RegistryState
     private let isBrief: Bool
     private let batchStepCount: Int
@@ -39,7 +42,8 @@ public struct ValidationTurn {
     public mutating func check(_ batches: RawSpan, _ rule: ValidationRule) -> BatchValidation? {
         let limit = isBrief ? Self.briefStepCount - spent : batchStepCount
         var budget = BatchBudget(
-            isBrief: isBrief, stepsLeft: limit, schemaBytesLeft: isBrief ? schemaBytesLeft : .max)
+            isBrief: isBrief, stepsLeft: limit, schemaBytesLeft: isBrief ? schemaBytesLeft : .max,
+            isAbandoned: isAbandoned)
         let validation = BatchValidation(batches, rule, state, decompressor, &budget)
         spent += limit - budget.stepsLeft
         schemaBytesLeft = budget.schemaBytesLeft
@@ -53,8 +57,17 @@ struct BatchBudget {
     let isBrief: Bool
     var stepsLeft: Int
     var schemaBytesLeft: Int
+    let isAbandoned: () -> Bool
+    var nextQuestion = Int.max
 
     var isSpent: Bool { stepsLeft < 0 }
+
+    mutating func spend(_ steps: Int) {
+        stepsLeft -= steps
+        guard stepsLeft < nextQuestion else { return }
+        nextQuestion = stepsLeft - 100_000
+        if isAbandoned() { giveUp() }
+    }
 
     mutating func giveUp() { stepsLeft = -1 }
 }

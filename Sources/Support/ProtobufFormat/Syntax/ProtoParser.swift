@@ -138,7 +138,7 @@ struct ProtoParser {
             label: label, content: content, name: name,
             number: try tokens.integer(in: ProtobufLimits.fieldNumbers),
             options: try OptionParser.bracketed(&tokens), place: place)
-        try checkLabel(of: &field, owner: owner)
+        try checkLabel(of: field, owner: owner)
         if case .named("group") = content {
             try place.check(!isProto3, "proto3 has no groups")
             try place.check(
@@ -164,8 +164,7 @@ struct ProtoParser {
         return .map(key: key, value: value)
     }
 
-    private mutating func checkLabel(of field: inout FieldDeclaration, owner: FieldOwner) throws(SchemaError)
-    {
+    private func checkLabel(of field: FieldDeclaration, owner: FieldOwner) throws(SchemaError) {
         if case .map = field.content {
             try field.check(owner == .message, "is a map, which cannot be in a oneof or be an extension")
             try field.check(field.label == nil, "is a map, which takes no label")
@@ -173,13 +172,10 @@ struct ProtoParser {
             try field.check(field.label == nil, "is in a oneof, where fields take no label")
         } else if isProto3 {
             try field.check(field.label != .required, "is required, which proto3 does not allow")
-        } else if field.label == nil {
-            tolerate(
-                field.error(
-                    "must be optional, required or repeated, unless the file begins with "
-                        + "syntax = \"proto3\";"))
-            field.label = .optional
         } else {
+            try field.check(
+                field.label != nil,
+                "must be optional, required or repeated, unless the file begins with syntax = \"proto3\";")
             try field.check(
                 owner != .extend || field.label != .required, "is an extension, which cannot be required")
         }

@@ -44,6 +44,8 @@ final class CheckScheduler {
 
     private unowned let broker: BrokerLane
     private let shared: SharedRegistry
+    /// Ends the running checks, for which a node that stops would have to wait.
+    private let isClosed = Locked(false)
     /// The unfinished checks. Each of these topics has its turn, or waits in one of the two queues.
     private var checks: NameDictionary<[Check]> = [:]
     private var briefQueue: [String] = []
@@ -58,6 +60,7 @@ final class CheckScheduler {
     }
 
     func submit(_ check: Check) {
+        if isClosed.withLock({ $0 }) { return }
         let topic = check.partition.topic
         if checks[topic] == nil { enqueue(topic) }
         checks[topic, default: []].append(check)
@@ -66,7 +69,10 @@ final class CheckScheduler {
 
     func forget(_ topic: String) { costlyTopics.remove(topic) }
 
-    func close() { (checks, briefQueue, costlyQueue) = ([:], [], []) }
+    func close() {
+        (checks, briefQueue, costlyQueue) = ([:], [], [])
+        isClosed.withLock { $0 = true }
+    }
 
     private func enqueue(_ topic: String, needsThread: Bool = false) {
         // A topic that was costly last time skips the brief turn, unless it would have to wait for that.
@@ -92,8 +98,9 @@ final class CheckScheduler {
             resource = .costlyRecordChecks(
                 thread: (broker.index * Self.threadsPerLane + thread) % Self.threadsPerNode)
         }
-        broker.awaitWorker(resource) { [shared] () -> [Outcome] in
+        broker.awaitWorker(resource) { [shared, isClosed] () -> [Outcome] in
             var turn = ValidationTurn(shared.state, isBrief: thread == nil)
+            turn.isAbandoned = { isClosed.withLock { $0 } }
             return work.map { Outcome($0, &turn) }
         } _: { [self] outcomes in
             for (topic, outcome) in zip(topics, outcomes) { endTurn(of: topic, outcome) }
