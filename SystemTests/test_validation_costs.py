@@ -76,3 +76,4 @@ def test_costly_batches_hold_no_other_topic(system):
     assert not any(answer.done() for answer in pending)
     # The checks would take minutes to end by themselves.
     assert cluster.stop(1) == [0]
+    assert not any(answer.result() for answer in pending)

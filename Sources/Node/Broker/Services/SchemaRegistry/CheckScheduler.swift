@@ -22,14 +22,16 @@ final class CheckScheduler {
 
     /// The results for the first checks of a turn.
     private struct Outcome: Sendable {
-        var validations: [[BatchValidation]] = []
+        var validations: [[BatchValidation]?] = []
         let isCostly: Bool
 
         init(_ checks: [Check], _ turn: inout ValidationTurn) {
             turn.restart()
-            for check in checks where !turn.isOver {
+            for check in checks where !turn.isOver || turn.isAbandoned() {
                 let results = check.batches.compactMap { turn.check($0.bytes, check.rule) }
-                if results.count == check.batches.count { validations.append(results) }
+                if results.count == check.batches.count {
+                    validations.append(turn.isAbandoned() ? nil : results)
+                }
             }
             isCostly = turn.isCostly
         }
@@ -40,12 +42,12 @@ final class CheckScheduler {
     /// Leaves half of `BlockingWork` to the disks. It is odd, so that lanes begin with different threads.
     private static let threadsPerNode = 31
 
-    var conclude: (Check, [BatchValidation]) -> Void = { _, _ in }
+    /// Gets nil for a check that was abandoned.
+    var conclude: (Check, [BatchValidation]?) -> Void = { _, _ in }
 
     private unowned let broker: BrokerLane
     private let shared: SharedRegistry
-    /// Ends the running checks, for which a node that stops would have to wait.
-    private let isClosed = Locked(false)
+    private let hasEnded = Locked(false)
     /// The unfinished checks. Each of these topics has its turn, or waits in one of the two queues.
     private var checks: NameDictionary<[Check]> = [:]
     private var briefQueue: [String] = []
@@ -60,7 +62,6 @@ final class CheckScheduler {
     }
 
     func submit(_ check: Check) {
-        if isClosed.withLock({ $0 }) { return }
         let topic = check.partition.topic
         if checks[topic] == nil { enqueue(topic) }
         checks[topic, default: []].append(check)
@@ -69,10 +70,10 @@ final class CheckScheduler {
 
     func forget(_ topic: String) { costlyTopics.remove(topic) }
 
-    func close() {
-        (checks, briefQueue, costlyQueue) = ([:], [], [])
-        isClosed.withLock { $0 = true }
-    }
+    /// Abandons the costly checks, for which a node that stops would have to wait.
+    func end() { hasEnded.withLock { $0 = true } }
+
+    func close() { (checks, briefQueue, costlyQueue) = ([:], [], []) }
 
     private func enqueue(_ topic: String, needsThread: Bool = false) {
         // A topic that was costly last time skips the brief turn, unless it would have to wait for that.
@@ -98,9 +99,9 @@ final class CheckScheduler {
             resource = .costlyRecordChecks(
                 thread: (broker.index * Self.threadsPerLane + thread) % Self.threadsPerNode)
         }
-        broker.awaitWorker(resource) { [shared, isClosed] () -> [Outcome] in
+        broker.awaitWorker(resource) { [shared, hasEnded] () -> [Outcome] in
             var turn = ValidationTurn(shared.state, isBrief: thread == nil)
-            turn.isAbandoned = { isClosed.withLock { $0 } }
+            turn.isAbandoned = { thread != nil && hasEnded.withLock { $0 } }
             return work.map { Outcome($0, &turn) }
         } _: { [self] outcomes in
             for (topic, outcome) in zip(topics, outcomes) { endTurn(of: topic, outcome) }

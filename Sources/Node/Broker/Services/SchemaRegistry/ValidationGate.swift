@@ -64,6 +64,8 @@ final class ValidationGate: RecordGate {
 
     func holds(_ partition: TopicPartition) -> Bool { held[partition] != nil }
 
+    func end() { scheduler.end() }
+
     func close() {
         held = [:]
         scheduler.close()
@@ -111,7 +113,11 @@ final class ValidationGate: RecordGate {
             from: broker, stopped: "the node is stopping", { $0.follower.catchUp($1) }, done: done)
     }
 
-    private func conclude(_ check: Check, _ validations: [BatchValidation]) {
+    private func conclude(_ check: Check, _ validations: [BatchValidation]?) {
+        guard let validations else {
+            let retry = ProduceAnswer(.notEnoughReplicas, "the node is stopping")
+            return release(check.partition, check.batches.map { _ in check.onlyCounts ? nil : retry })
+        }
         if let count = check.caughtUpCount {
             return answer(
                 check, Array(validations[..<count] + validations[count...].prefix { $0.missCount == 0 }))
