@@ -39,7 +39,9 @@ enum {
     CURLOPT_HEADERDATA = 10029,
     CURLOPT_CUSTOMREQUEST = 10036,
     CURLOPT_XFERINFODATA = 10057,
+    CURLOPT_SSLCERT = 10025,
     CURLOPT_CAINFO = 10065,
+    CURLOPT_SSLKEY = 10087,
     CURLOPT_CAPATH = 10097,
     CURLOPT_WRITEFUNCTION = 20011,
     CURLOPT_READFUNCTION = 20012,
@@ -144,6 +146,12 @@ struct dmq_web_transfer {
     long status;
     long long retry_seconds;  // of a Retry-After header; 0 without one
 };
+
+// Makes the next request show a certificate. Both are PEM files, and may be the same.
+static inline CURLcode dmq_web_identify(void *handle, const char *certificate, const char *key) {
+    CURLcode code = dmq_curl()->set(handle, CURLOPT_SSLCERT, certificate);
+    return code == CURLE_OK ? dmq_curl()->set(handle, CURLOPT_SSLKEY, key) : code;
+}
 
 // Asks a server and waits for the answer. Without a `method` it uses GET, or POST if there is content.
 // `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a

@@ -51,6 +51,17 @@ enum QueueEndpoints {
                     SchemaField("hasMore", .boolean, "whether the limit or the time has ended the call"),
                 ])), refusals: [404]
         ) { call throws(RequestRefusal) in try QueueRedrive(call).run() },
+        Endpoint(
+            "POST", "/api/v1/queues/{group}/resend", "resendDeadLetter",
+            "Sends one dead letter back, which may be edited. It stays among the dead letters.",
+            parameters: [group, SettingEndpoints.preview], body: .named("NewRecord"),
+            answer: .json(
+                .object([
+                    SchemaField("topic", .text), SchemaField("partition", .count),
+                    SchemaField("offset", .orNull(.count), "null in a preview"),
+                    SchemaField("record", .named("PlannedRecord")),
+                ])), refusals: [404, 413, 429]
+        ) { call throws(RequestRefusal) in try LetterReturn(call).resend() },
     ]
 
     static let schemas: [(String, Schema)] = [
@@ -133,7 +144,7 @@ enum QueueEndpoints {
         let clock = call.server.timeSource
         let deadline = clock.monotonicNanoseconds().adding(milliseconds: listMilliseconds)
         return HTTPAnswer.json { json in
-            json.objects("queues", groups.filter(\.isShareGroup)) { group, json in
+            json.objects("queues", groups.filter(\.isQueue)) { group, json in
                 let hasTime = clock.monotonicNanoseconds() < deadline
                 let progress = hasTime ? try? QueueProgress(of: group.groupID, call) : nil
                 writeSummary(group.groupID, state: group.groupState, progress, &json)
