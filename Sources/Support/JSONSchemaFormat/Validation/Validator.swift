@@ -16,12 +16,16 @@ final class Validator {
     private var problem = ""
     /// The keys that lead to the violation, the innermost first.
     private var path: [String] = []
+    /// The property that the violation is about, if the message speaks of the object around it.
+    private var member: String?
 
-    init(_ graph: SchemaGraph, byteCount: Int) {
+    var faultPath: [String] { path.reversed() + (member.map { [$0] } ?? []) }
+
+    init(_ graph: SchemaGraph, byteCount: Int, stepLimit: Int = .max) {
         self.graph = graph
         // Also a short value can meet hundreds of alternatives, or a pattern that takes quadratic time.
         let stepCount = SchemaLimits.stepCount(forByteCount: byteCount) + 2_000 * min(byteCount, 1_000)
-        budget = Budget(for: "checking the record", stepCount: stepCount)
+        budget = Budget(for: "checking the record", stepCount: min(stepCount, stepLimit))
     }
 
     func validate(_ value: OrderedJSON) throws(SchemaError) {
@@ -31,8 +35,10 @@ final class Validator {
     }
 
     /// Notes a violation, and returns false.
-    func refuse(by keyword: @autoclosure () -> Place, _ predicate: @autoclosure () -> String) -> Bool {
-        if explains { problem = "\(predicate()) (schema: \(keyword()))" }
+    func refuse(
+        by keyword: @autoclosure () -> Place, member: String? = nil, _ predicate: @autoclosure () -> String
+    ) -> Bool {
+        if explains { (problem, self.member) = ("\(predicate()) (schema: \(keyword()))", member) }
         return false
     }
 
@@ -46,7 +52,7 @@ final class Validator {
             case .object: node.objects?.unevaluated
             default: nil
             }
-        let widensScope = !graph.dynamicAnchors[node.resource].isEmpty && dynamicScope.last != node.resource
+        let widensScope = graph.dynamicAnchors[node.resource] != nil && dynamicScope.last != node.resource
         if unevaluated != nil { tracksEvaluation = true }
         if widensScope { dynamicScope.append(node.resource) }
 
@@ -66,10 +72,11 @@ final class Validator {
     ) throws(SchemaError) -> Bool {
         let wasTracking = tracksEvaluation
         tracksEvaluation = false
-        let fits = try check(member, against: id)
+        var fits = false
+        defer { if !fits && explains { path.append(key ?? String(index)) } }
+        fits = try check(member, against: id)
         tracksEvaluation = wasTracking
         if fits && tracksEvaluation { evaluated.append(index) }
-        if !fits && explains { path.append(key ?? String(index)) }
         return fits
     }
 
@@ -118,7 +125,7 @@ final class Validator {
         guard let anchor = link.dynamicAnchor else { return link.target }
         for resource in dynamicScope {
             try budget.spend(reading: anchor)
-            if let target = graph.dynamicAnchors[resource][anchor] { return target }
+            if let target = graph.dynamicAnchors[resource]?[anchor] { return target }
         }
         return link.target
     }
