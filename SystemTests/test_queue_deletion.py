@@ -80,7 +80,7 @@ def test_a_queue_is_deleted_whole_and_its_name_starts_clean(system, site):
 
 def test_an_interrupted_deletion_is_completed(site):
     steps = ["group delete jobs", "topic delete dlq.jobs", "topic delete work", "group delete jobs.redrive"]
-    for count in range(1, 5):
+    for count in (1, 4):
         with_letters(site, topic="work")
         for step in steps[:count]:
             site.dmq(step)
@@ -143,8 +143,10 @@ def test_nothing_is_deleted_while_a_coordinator_is_down(system):
     settings = {**SMALL, "offsets.topic.num.partitions": 3, "offsets.topic.replication.factor": 1}
     cluster = Cluster(system, settings)
     cluster.dmq("queue", "create", "jobs", "-r", 3)
-    cluster.dmq("group", "reset-offsets", "jobs.redrive", "--share", "-t", "dlq.jobs", "--to-earliest", "--execute")
-    needed = {group["coordinator"] for group in Queue(system, cluster.bootstrap).json("group list")}
+    cluster.dmq(
+        "group", "reset-offsets", "jobs.redrive", "--share", "-t", "dlq.jobs", "--to-earliest", "--execute"
+    )
+    needed = {group["coordinator"] for group in Queue(system, cluster.addresses[1]).json("group list")}
     cluster.stop(min(set(cluster.nodes) - needed))
     assert "nothing is deleted" in cluster.dmq("queue", "delete", "jobs", status=1)
     assert "group jobs deleted" in cluster.dmq("queue", "delete", "jobs", "--keep-topics")

@@ -79,7 +79,10 @@ def test_json_is_the_line_of_consume(system, create, address):
     for offset, options in enumerate((["--json"], ["--json", "--decode"])):
         printed = system.run(system.dmq, "consume", queue.name, "-b", address, "-n", 2, *options).output
         given = json.loads(queue.dmq("work", "-n", 1, *options, "--", "cat"))
-        assert given == {**json.loads(printed.splitlines()[offset]), "deliveryCount": 1}
+        expected = {**json.loads(printed.splitlines()[offset]), "deliveryCount": 1}
+        # Only an export needs it.
+        expected.pop("partitionCount", None)
+        assert given == expected
     assert "cannot be decoded" in queue.dmq("work", "--decode", "--until-empty", *queue.script(""))
     assert (queue.lines("started"), queue.count("dead")) == (['{"width":7} 1', "plain 1"], 2)
 

@@ -70,7 +70,7 @@ struct QueueReport {
         if figures.expired > 0 { notes.append("\(figures.expired) deleted unfinished") }
         if figures.blocked > 0 {
             let key = figures.blockingKey.map {
-                ", most by key \(String(decoding: $0.prefix(60), as: UTF8.self))"
+                ", most by key \(ReadableBytes.text($0, limit: 60))"
             }
             notes.append("\(figures.blocked) blocked\(key ?? "")")
         }
