@@ -110,6 +110,14 @@ def test_topics_of_others_stay(site):
     assert topics(site) == {"jobs", "dlq.jobs", "older"}
 
 
+def test_a_restored_topic_has_no_owner(system, site):
+    site.dmq("queue create jobs")
+    site.dmq(f"backup {system.folder}/backup")
+    site.dmq("queue delete jobs")
+    site.dmq(f"restore {system.folder}/backup")
+    assert kept(site, "jobs").keys() == {"jobs", "dlq.jobs"}
+
+
 def test_mirrored_topics_stay_at_both_ends(system, site):
     site.dmq("queue create jobs")
     target = Queue(system, system.broker(SMALL).address)

@@ -115,6 +115,8 @@ public final class RestoreRun {
         let enable = TopicSettings.remoteStorageEnable.name
         for (place, topic) in topics.enumerated() {
             topics[place].settings.removeAll { $0.name == TopicSettings.remoteRestoreFolder.name }
+            // Kafka does not know it, and a copy must not be deleted with the queue of its original.
+            topics[place].settings.removeAll { $0.name == TopicSettings.queueOwner.name }
             if target.hasTieredStorage || !topic.settings.contains(where: { $0.name == enable }) { continue }
             topics[place].settings.removeAll { $0.name == enable }
             observer.warn("\(topic.name) does not get \(enable), because the cluster has no tiered storage")
