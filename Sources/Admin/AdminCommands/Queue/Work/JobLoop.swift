@@ -61,6 +61,7 @@ final class JobLoop {
         let (source, demanded, sink) = (source, demands.stream, events.continuation)
         let tasks = [
             Task { await source.serve(demanded, sink) }, Task { await source.watchAcknowledgements() },
+            Task { await source.watchCluster() },
             Task {
                 repeat {
                     sink.yield(.tick)

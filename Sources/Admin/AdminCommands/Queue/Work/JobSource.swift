@@ -17,6 +17,7 @@ struct JobSource: Sendable {
     /// A fetch cannot be taken back, so it is short: jobs may arrive for this time after the last demand.
     static let waitMilliseconds: Int64 = 100
     private static let commitMilliseconds: Int64 = 1000
+    private static let probeMilliseconds: Int64 = 10_000
 
     /// Answers each demand with one event `taken`.
     func serve(_ demands: AsyncStream<Demand>, _ events: AsyncStream<JobLoop.Event>.Continuation) async {
@@ -74,6 +75,18 @@ struct JobSource: Sendable {
     func watchAcknowledgements() async {
         while (try? await client.pause(milliseconds: Self.commitMilliseconds)) != nil {
             do { try await consumer.commit() } catch { Self.reportUnstored(error) }
+        }
+    }
+
+    /// Reports an outage and its end, until the task is cancelled. The consumer just keeps trying, which looks
+    /// like an empty queue.
+    func watchCluster() async {
+        var wasAway = false
+        while (try? await client.pause(milliseconds: Self.probeMilliseconds)) != nil {
+            let isAway = (try? await Admin(client).describeCluster()) == nil
+            if Task.isCancelled || exchange(&wasAway, with: isAway) == isAway { continue }
+            Terminal.complain(
+                isAway ? "no broker responds; the worker keeps trying" : "a broker responds again")
         }
     }
 
