@@ -110,7 +110,8 @@ class Site:
 
     def write(self, topic: str, records: list[Record]) -> None:
         objects = [
-            pair(key, value) | {"partition": number, "timestamp": time, "headers": [pair(*h) for h in headers]}
+            pair(key, value)
+            | {"partition": number, "timestamp": time, "headers": [pair(*h) for h in headers]}
             for number, time, key, value, headers in records
         ]
         self.run(f"produce {topic} --from-json", lines(objects))
