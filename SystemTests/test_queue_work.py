@@ -9,7 +9,9 @@ import subprocess
 import pytest
 
 from clusters import Cluster, http
-from harness import System
+from harness import SECURED, System
+from queue_commands import Queue
+from rest_client import basic
 from scripts.waiting import PATIENCE_SECONDS, eventually
 from shell_queues import SHORT_LOCKS, ShellQueue, have_ended
 
@@ -85,6 +87,19 @@ def test_json_is_the_line_of_consume(system, create, address):
         assert given == expected
     assert "cannot be decoded" in queue.dmq("work", "--decode", "--until-empty", *queue.script(""))
     assert (queue.lines("started"), queue.count("dead")) == (['{"width":7} 1', "plain 1"], 2)
+
+
+def test_a_worker_needs_read_and_ends_without_it(system):
+    site = Queue(system, system.broker({**SECURED, **SHORT_LOCKS}).address, basic("admin"))
+    login = "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.password=secret"
+    site.dmq(f"queue create jobs {login} -X sasl.username=admin")
+    site.write("ab")
+    words = f"queue work jobs --exit -b {site.address} {login} -X sasl.username=bob -- cat".split()
+    for operation, kind in (("Read", "Group"), ("Describe", "Topic"), ("Read", "Topic")):
+        finished = system.run(system.dmq, *words, seconds=PATIENCE_SECONDS)
+        assert (finished.status, kind.lower() in finished.output) == (1, True)
+        site.rest.allow("bob", operation, kind, "jobs")
+    assert system.run(system.dmq, *words, seconds=PATIENCE_SECONDS).output == "ab"
 
 
 def test_a_broken_worker_does_not_use_up_the_jobs(create):

@@ -69,7 +69,7 @@ public final class RestoreRun {
     public func run() async throws -> CopySummary {
         try excludeDeletedRecords()
         let target = try await RestoreTarget(Admin(sharingTimeoutOf: client))
-        adaptTiering(to: target)
+        adaptSettings(to: target)
         let storedID = try folder.producerID(cluster: target.clusterID)
         let schemas = try await prepareSchemas(target)
         let (others, complete) = try await prepareTopics(target)
@@ -111,7 +111,7 @@ public final class RestoreRun {
     }
 
     /// Leaves out settings that the cluster would refuse after all records were written.
-    private func adaptTiering(to target: RestoreTarget) {
+    private func adaptSettings(to target: RestoreTarget) {
         let enable = TopicSettings.remoteStorageEnable.name
         for (place, topic) in topics.enumerated() {
             topics[place].settings.removeAll { $0.name == TopicSettings.remoteRestoreFolder.name }
