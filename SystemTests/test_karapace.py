@@ -40,6 +40,10 @@ PARCEL = """name: "parcel.proto" package: "shop" syntax: "proto3" dependency: "c
   service { name: "Post" method { name: "Send" input_type: ".shop.Parcel" output_type: ".shop.Parcel" } }"""
 # Karapace stores this file, but fails when a consumer asks for it.
 TUNED = 'name: "t.proto" syntax: "proto3" options { optimize_for: CODE_SIZE } message_type { name: "T" }'
+# Karapace changes these options and extensions, and breaks the pattern.
+OPTIONS = r"""message M { option (m) = { low: -5 on: true tag: "a" tag: "b" }; option (s) = "\\d";
+  /* Checked. */ optional string a = 1 [(rule).pattern = "^PATTERN+$", default = ""]; extensions 10 to 20;
+  enum E { reserved 2; A = 0; } extend M { optional int32 z = 10; } }"""
 VALUE = {"note": "fragile", "sizes": {"a": 1}}
 
 
@@ -66,8 +70,13 @@ def use_clients(node, address, registers=True):
     }
     ids = {kind: call(address, f"POST /subjects/{kind}/versions", body(kind)).get("id") for kind in TEXTS}
     tuned = text_format.Parse(TUNED, descriptor_pb2.FileDescriptorProto()).SerializeToString()
-    request = {"schemaType": "PROTOBUF", "schema": base64.b64encode(tuned).decode()}
-    ids["tuned"] = call(address, "POST /subjects/tuned/versions", request).get("id")
+    for subject, text in [
+        ("tuned", base64.b64encode(tuned).decode()),
+        ("options", OPTIONS),
+        ("escapes", OPTIONS.replace("PATTERN", r"\\d")),
+    ]:
+        request = {"schemaType": "PROTOBUF", "schema": text}
+        ids[subject] = call(address, f"POST /subjects/{subject}/versions", request)["id"]
     for topic, (serializer, deserializer, value) in clients.items():
         context = SerializationContext(topic, "value")
         data = serializer(value, context)
@@ -94,6 +103,7 @@ def check_after_take_over(node, ids):
         for subject in kind, f"Removed{kind}":
             assert node(f"GET /config/{subject}?defaultToGlobal=true") == {"compatibilityLevel": "FULL"}
         assert node.register(f"another-{kind}", TEXTS[kind], kind) == ids[kind]
+    assert node.register("options", OPTIONS.replace("-5", "-6"), "PROTOBUF", "") == 40403
     wider = parcel_class(PARCEL.replace("nested_type", 'field { name: "n" number: 4 type: 5 } nested_type'))
     serializer = ProtobufSerializer(wider, SchemaRegistryClient({"url": f"http://{node.address}"}))
     serializer(wider(n=1), SerializationContext("protobuf", "value"))

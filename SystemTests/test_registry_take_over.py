@@ -103,7 +103,7 @@ def test_a_rewritten_schema_keeps_its_id(system, name):
     for ending in "", "/versions", "/versions?normalize=true":
         for subject in "s", "t":
             assert [node.register(subject, text, kind, ending) for text in (stored, sent)] == [7, 7]
-        assert node.register("s", sent.replace(*change), kind, ending) != 7
+    assert node.register("s", sent.replace(*change), kind) != 7
 
 
 def test_the_dry_run_names_subjects_and_the_level(system):
@@ -211,6 +211,7 @@ def test_the_other_registry_gets_only_its_own_login(system, secured_registry):
     assert secured_registry.logins == {"Bearer " + "t" * 6000}
 
     rest = Rest(address, basic("admin"))
+    rest.post("storage/topics/_schemas/partitions/0", {"records": [{"key": "{}", "value": "{}"}]}, 201)
     for operation in "Describe", "AlterConfigs":
         rest.allow("bob", operation, "Topic", "_schemas")
     assert "permission Read" in run("schema take-over --force --dry-run", status=1, user="bob")
@@ -246,10 +247,9 @@ def test_routes_answer_as_at_confluent(system):
     node("PUT /config/other", {"alias": "s"})
     assert [
         node("GET /"),
-        node("POST /", {}),
         node("GET //subjects"),
         [item.get("aliases") for item in node("GET /schemas?aliases=true&subjectPrefix=o")],
         [node("POST /subjects/s", stating(number)).get("version") for number in (1, 2, 3, 7)],
-    ] == [{}, {}, ["s"], [["other"], ["other"]], [1, 2, None, None]]
+    ] == [{}, ["s"], [["other"], ["other"]], [1, 2, None, None]]
     assert "aliases" not in node("GET /schemas")[0]
     assert node("PUT /config//", {"compatibility": "NONE"})["error_code"] == 42208

@@ -28,7 +28,7 @@ enum RegistryEndpoint {
 
     /// Clients check with this request whether a registry is there. Browsers get the console.
     static func answerAtRoot(_ request: HTTPRequest) -> HTTPAnswer? {
-        guard ["GET", "POST"].contains(request.method), ["/", "//"].contains(request.path),
+        guard request.method == "GET", ["/", "//"].contains(request.path),
             request.acceptedTypes?.contains("text/html") != true
                 || request.acceptedTypes?.hasPrefix(contentType) == true
         else { return nil }

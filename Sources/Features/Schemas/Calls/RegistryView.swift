@@ -119,7 +119,7 @@ struct RegistryView {
         -> RegistryResponse
     {
         var view = self
-        if submitted.isDescriptor { view.descriptor = submitted.compared.source.text }
+        if submitted.compared.isDescriptor { view.descriptor = submitted.compared.source.text }
         return try view.describe(version)
     }
 

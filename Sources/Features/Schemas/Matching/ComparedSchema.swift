@@ -38,6 +38,11 @@ final class ComparedSchema {
         try source.type.parse(text, references: state.resolve(source.references))
     }
 
+    /// Base64 has neither of the characters that end a declaration.
+    var isDescriptor: Bool {
+        source.type == .protobuf && !source.text.utf8.contains(where: ";}".utf8.contains)
+    }
+
     var isValid: Bool { hash(.printed(.canonical)) != nil }
 
     /// Whether one form of this schema is the same text as a form of the other.
@@ -79,7 +84,9 @@ final class ComparedSchema {
             // The normalized form would drop defaults that it takes for invalid.
             let schema = (try? parsed()) ?? text(.outline).flatMap { try? parse($0) }
             return schema.flatMap { JSONOutline.text(of: $0.text(.resolved)) }
-        case (.keptByKarapace, .protobuf): return KarapaceDescriptor.outline(of: source.text)
+        case (.keptByKarapace, .protobuf):
+            return isDescriptor
+                ? KarapaceDescriptor.outline(of: source.text) : KarapaceText.outline(of: source.text)
         case (.meaning, .json), (.keptByKarapace, _): return nil
         }
     }

@@ -11,7 +11,7 @@ final class Fingerprints: Sendable {
         case outline
         /// Also without the choices of spelling that its format allows.
         case meaning
-        /// The outline of what Karapace stores of a Protobuf descriptor.
+        /// The outline of what Karapace stores of a Protobuf file.
         case keptByKarapace
     }
 

@@ -5,7 +5,6 @@ internal import TextFormats
 /// The schema in the body of a call. It need not be valid to be found: another registry may have stored it.
 struct SubmittedSchema {
     let compared: ComparedSchema
-    let isDescriptor: Bool
     /// The ID and the version that the caller asks for.
     let id: Int32?
     let version: Int32?
@@ -41,15 +40,13 @@ struct SubmittedSchema {
         }
         source.references = try Self.checked(source.references, view)
         if form == .normalized { source.references = source.references.sorted { $0.name < $1.name } }
-        // Base64 has neither of the characters that end a declaration.
-        isDescriptor = source.type == .protobuf && !source.text.utf8.contains(where: ";}".utf8.contains)
         compared = ComparedSchema(submitted: source, state)
     }
 
     private var given: SchemaSource { compared.source }
 
     /// An imported schema keeps its text, and so its GUID.
-    var keepsText: Bool { id != nil && form == .canonical && !isDescriptor }
+    var keepsText: Bool { id != nil && form == .canonical && !compared.isDescriptor }
 
     func parsed() throws(RegistryError) -> any ParsedSchema {
         try RegistryError.translating(try compared.parsed())
@@ -140,7 +137,7 @@ struct SubmittedSchema {
     }
 
     private func isReducedByKarapace(to version: SubjectVersion) -> Bool {
-        guard isDescriptor, version.origin == .karapace else { return false }
+        guard version.origin == .karapace else { return false }
         let other = ComparedSchema(version.schema, state)
         return compared.hasReferences(of: other) && compared.has(.keptByKarapace, like: other, .outline)
     }

@@ -9,7 +9,7 @@ enum VersionOrigin: Sendable {
     case own
     /// Another registry, also by way of an import.
     case foreign
-    /// It keeps only a part of a Protobuf descriptor.
+    /// It keeps only a part of a Protobuf file.
     case karapace
 }
 

@@ -28,7 +28,7 @@ public enum KarapaceDescriptor {
         }
         file.services = []
         file.members = reduced(file.members)
-        return (try? ProtoPrinter.canonical(file)).flatMap(ProtoOutline.text)
+        return (try? ProtoPrinter.canonical(file)).map(ProtoOutline.text)
     }
 
     private static func reduced(_ members: Members) -> Members {

@@ -4,9 +4,15 @@ internal import SchemaFormat
 /// A file without its comments and layout. It needs neither the imports nor valid declarations, because other
 /// registries check less.
 public enum ProtoOutline {
-    /// Nil if the text does not even consist of tokens.
-    public static func text(of text: String) -> String? {
-        try? words(of: (try? ProtoPrinter.canonical(ImportLoader.parse(text))) ?? text)
+    public static func text(of text: String) -> String {
+        let printed = (try? ProtoPrinter.canonical(ImportLoader.parse(text))) ?? text
+        return (try? words(of: printed)) ?? lines(of: printed)
+    }
+
+    /// For a text with broken strings, as Karapace prints them.
+    private static func lines(of text: String) -> String {
+        let lines = text.split(separator: "\n").map { $0.drop { $0 == " " } }
+        return lines.filter { !$0.isEmpty && !$0.hasPrefix("//") }.joined(separator: "\n")
     }
 
     private static func words(of text: String) throws(SchemaError) -> String {

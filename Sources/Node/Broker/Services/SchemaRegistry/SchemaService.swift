@@ -70,6 +70,7 @@ final class SchemaService: LaneService {
     func end() {
         hasEnded = true
         host?.end()
+        gate?.end()
     }
 
     func close() {
