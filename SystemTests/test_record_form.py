@@ -81,7 +81,7 @@ def test_random_records_pass_each_export_and_import(system, source, target, seed
         "decoded-letters": source.run("queue dead-letters workers --json --decode"),
     }
     for name, text in exports.items():
-        assert target.run(f"produce {name} --from-json", text) == ""
+        assert target.run(f"produce {name} --from-json", text) == "", name
         target.rest.create_topic(f"{name}-posted", 3)
         assert "warning" not in target.rest.post(f"storage/topics/{name}-posted/records", text.encode(), 201)
         for topic in name, f"{name}-posted":
@@ -122,7 +122,7 @@ def test_references_count_by_their_texts_and_not_by_their_versions(source, targe
     target.run("produce t --from-json", export)
     assert target.run("consume t -e --decode") == '{"item":{"number":5}}\n'
     # Exported files must stay readable.
-    assert json.loads(export)["valueSchema"]["fingerprint"] == "FINGER"
+    assert json.loads(export)["valueSchema"]["fingerprint"] == "c890db78b2b72a9c"
 
 
 def test_numbers_that_look_like_schema_ids_stay_as_they_are(source, target):
