@@ -156,6 +156,13 @@ def test_exports_of_earlier_releases_are_imported_with_a_warning(source):
         assert "schema ID 1," in source.rest.post("storage/topics/t/records", place | fields, 201)["warning"]
     assert source.run("consume t -e --decode") == '{"number":700}\n' * 15
 
+    second = place | {"value": {"item": {}}, "valueSchemaId": source.schemas["proto-value"]["id"]}
+    assert '"message":NAME' in source.run("produce p --from-json", lines([second]), 1)
+    header = {"key": "__value_schema_id", "valueHex": source.prefix("proto-value").hex() + "0202"}
+    for more in {"valueSchema": {"message": "Second"}}, {"headers": [header]}:
+        source.run("produce p --from-json", lines([second | more]))
+    assert source.run("consume p -e --decode") == '{"item":{}}\n' * 2
+
     cut = source.rest.get("storage/topics/t/records?previewBytes=3")["records"][0]
     unmarked = {name: value for name, value in cut.items() if name != "isCut"}
     for record, reason in (cut, "shortened"), (unmarked, "shortened"), (place, "no value"):
@@ -184,6 +191,9 @@ def test_a_new_topic_fits_the_export_and_a_small_one_is_refused_first(system):
     assert (
         "line 3 of in" in error and "alter small --partitions 5" in error and "nothing was written" in error
     )
+    with (system.folder / "in").open() as file:
+        command = [system.dmq, "produce", "small", "--from-json", "-b", site.address]
+        assert subprocess.call(command, stdin=file, timeout=BROKER_SECONDS) == 1
     body = {"records": [{"partition": 0, "value": ""}, {"partition": 2, "value": ""}]}
     assert site.rest.post("storage/topics/small/records", body, 400)["record"] == 1
     assert site.read("small") == []

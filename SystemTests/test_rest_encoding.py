@@ -51,6 +51,7 @@ def test_a_refusal_names_the_field_and_nothing_is_written(site):
         ({"keyJson": {"item": wrong}, "keySchema": SECOND}, 400, {"part": "key", "pointer": "/item/number"}),
         ({"valueJson": wrong, "valueSchema": {"subject": "json-value"}}, 400, {"pointer": "/number"}),
         ({"valueJson": '{\n"a" 1}'}, 400, {"pointer": "", "line": 2, "column": 5}),
+        ({"valueJson": None}, 400, {"error": "bad_request"}),
         ({"keyJson": 1}, 404, {"error": "unknown_schema", "part": "key"}),
         ({"valueJson": {}, "valueSchema": SECOND | {"message": "Third"}}, 400, {"error": "bad_request"}),
         ({"valueJson": {}, "valueSchema": SECOND | {"id": 1}}, 400, {"error": "bad_request"}),

@@ -101,6 +101,10 @@ public struct IncomingRecord {
     ) throws(RecordFault) {
         let names = part.fields
         let field = try object.choice(among: names.ofContent)
+        if field == nil, object.fields[names.json] != nil, object.fields[names.text] == nil {
+            throw RecordFault(
+                "\(names.json) is null; write \"null\" to encode that, or \"\(names.text)\":null")
+        }
         let label = object[names.schema]
         var wanted = WantedSchema()
         if let label { wanted = try WantedSchema(label, name: names.schema) }

@@ -87,13 +87,25 @@ public final class RecordImporter {
         _ json: OrderedJSON, _ part: RecordPart, _ wanted: WantedSchema, _ record: inout Record
     ) throws(RecordFault) {
         let entry = try entry(wanted, part)
-        let (schema, selector) = try writer(entry, message: wanted.message)
+        var message = wanted.message
+        // Decoded lines of earlier releases name their message only in a header, if at all.
+        let lacksMessage =
+            entry.type == .protobuf && message == nil && wanted.original != nil && !wanted.isChosen
+        if lacksMessage, let index = record.schemaHeaderIndex(of: part),
+            let indexes = FramedPayload([], header: record.headers[index].value)?.payload
+        {
+            message = try catalog.schema(of: entry).recordName(of: indexes.span.bytes)
+        }
+        let (schema, selector) = try writer(entry, message: message)
         let payload: [UInt8]
         do throws(EncodingFault) {
-            payload = try schema.locatingEncode(json, message: wanted.message)
+            payload = try schema.locatingEncode(json, message: message)
         } catch {
+            let hint =
+                lacksMessage ? "; for another message, add \"\(part.fields.schema)\":{\"message\":NAME}" : ""
             throw RecordFault(
-                "the \(part.rawValue) does not fit \(entry.name): \(error)", .mismatch(pointer: error.pointer)
+                "the \(part.rawValue) does not fit \(entry.name): \(error)\(hint)",
+                .mismatch(pointer: error.pointer)
             )
         }
         if let index = record.schemaHeaderIndex(of: part), let header = record.headers[index].value {

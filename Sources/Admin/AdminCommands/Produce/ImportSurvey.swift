@@ -1,4 +1,3 @@
-internal import ClusterTools
 internal import RecordForm
 import SystemIO
 
@@ -18,11 +17,11 @@ final class ImportSurvey {
     init(_ lineImport: LineImport) { self.lineImport = lineImport }
 
     /// Reads a regular file, up to a line that is too long.
-    func look(atFile path: String, lineByteCount: Int) async throws {
-        let (input, chunk) = (try SequentialInput(path: path), IOBuffer(byteCount: 1 << 20))
+    func look(at input: SequentialInput, from start: InputPlace, lineByteCount: Int) async throws {
+        let chunk = IOBuffer(byteCount: 1 << 20)
         var splitter = RecordSplitter(delimiter: [0x0A], dropsCarriageReturns: true)
         var text = InputText(isRaw: false, isText: true)
-        var place = InputPlace(name: path)
+        var place = start
         while splitter.unfinishedByteCount <= lineByteCount {
             let count = try input.read(into: chunk, 0..<chunk.byteCount)
             if count == 0 {

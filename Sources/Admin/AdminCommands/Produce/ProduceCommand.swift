@@ -87,7 +87,7 @@ enum ProduceCommand {
         notes: [
             "A line may have 64 MiB. With --from-json, --partition and --timestamp replace those of the "
                 + "lines, --header adds one, and the first bad line ends the command. A new topic gets the "
-                + "partitions of the export, and each --file is checked for partitions and schemas first.",
+                + "partitions of the export, and files are checked for partitions and schemas first.",
             "With --schema, empty lines are skipped unless --null makes them tombstones, and the first line "
                 + "that does not fit ends the command.",
         ])

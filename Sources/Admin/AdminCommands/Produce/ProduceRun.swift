@@ -79,9 +79,18 @@ final class ProduceRun {
     }
 
     private func surveyFiles() async throws {
-        let regular = try options.files.filter { try PosixFileSystem().attributes(of: $0)?.kind == .regular }
-        for path in regular { try await survey.look(atFile: path, lineByteCount: maximumRecordByteCount) }
-        isSurveyed = !regular.isEmpty && regular.count == options.files.count
+        isSurveyed = true
+        for path in options.files.isEmpty ? ["/dev/stdin"] : options.files {
+            // Opened again, a file behind the standard input has a position of its own.
+            guard (try? PosixFileSystem().attributes(of: path))?.kind == .regular,
+                let input = try? SequentialInput(path: path)
+            else {
+                isSurveyed = false
+                continue
+            }
+            let start = options.files.isEmpty ? InputPlace() : InputPlace(name: path)
+            try await survey.look(at: input, from: start, lineByteCount: maximumRecordByteCount)
+        }
     }
 
     private func readInput(_ input: SequentialInput) async throws {
