@@ -30,13 +30,14 @@ public struct IncomingRecord {
     var isExamined = false
 
     /// The frequent ones come first. Those that are not read below say where the record was found.
-    private static let names: [String] =
+    private static let names = FormObject.Names(
         [
             "key", "value", "headers", "partition", "offset", "timestamp", "topic", "timestampType",
             "partitionCount",
         ]
-        + PartFields.value.all + PartFields.key.all + ["deliveryCount", "reason", "receipt", "isCut"]
-    private static let headerNames = PartFields.key.ofBytes + PartFields.value.ofBytes
+            + PartFields.value.all + PartFields.key.all + ["deliveryCount", "reason", "receipt", "isCut"])
+    private static let headerNames = FormObject.Names(PartFields.key.ofBytes + PartFields.value.ofBytes)
+    private static let decodedNames = FormObject.Names(["schemaId", "schemaGuid", "json", "error"])
 
     public init(key: [UInt8]?, value: [UInt8]?) { (content.key, content.value) = (key, value) }
 
@@ -60,7 +61,7 @@ public struct IncomingRecord {
             }
         }
         if needsValue || isExported, content.value == nil, schemaParts.last?.part != .value,
-            object.fields["value"] == nil
+            object.written("value") == nil
         {
             throw RecordFault("it has no value; a tombstone has \"value\":null")
         }
@@ -101,7 +102,7 @@ public struct IncomingRecord {
     ) throws(RecordFault) {
         let names = part.fields
         let field = try object.choice(among: names.ofContent)
-        if field == nil, object.fields[names.json] != nil, object.fields[names.text] == nil {
+        if field == nil, object.written(names.json) != nil, object.written(names.text) == nil {
             throw RecordFault(
                 "\(names.json) is null; write \"null\" to encode that, or \"\(names.text)\":null")
         }
@@ -109,7 +110,7 @@ public struct IncomingRecord {
         var wanted = WantedSchema()
         if let label { wanted = try WantedSchema(label, name: names.schema) }
         let printedID = try Self.id(object, number: names.schemaID, guid: names.schemaGUID)
-        let plain = field == nil || field == names.text ? object.fields[names.text] : nil
+        let plain = field == nil || field == names.text ? object.written(names.text) : nil
         let isDocument = plain?.fields != nil || plain?.array != nil
         // dmq consume --decode prints JSON in place of the bytes, also a string or null.
         let isDecoded = (printedID != nil && object[names.error] == nil) || (isDocument && label != nil)
@@ -117,7 +118,7 @@ public struct IncomingRecord {
             wanted.original = printedID
             if printedID == nil, let decoded = object[names.decoded] {
                 let inner = try FormObject(
-                    decoded, names.decoded, known: ["schemaId", "schemaGuid", "json", "error"])
+                    decoded, names.decoded, known: Self.decodedNames)
                 wanted.original = try Self.id(inner, number: "schemaId", guid: "schemaGuid")
             }
             guard field == names.json, let text = json.text else {

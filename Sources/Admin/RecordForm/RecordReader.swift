@@ -36,7 +36,7 @@ public struct RecordReader {
         guard let list = json["records"]?.array else { throw RecordFault("records must be a list") }
         // The responses of REST say more about their page, but nothing that could be meant for the records.
         if list.contains(where: { $0["offset"] == nil }) {
-            _ = try FormObject(json, "a list of records", known: ["records"])
+            _ = try FormObject(json, "a list of records", known: FormObject.Names(["records"]))
         }
         items = list
     }

@@ -14,7 +14,9 @@ public struct WantedSchema: Hashable, Sendable {
     /// The ID that the record had where it was read.
     var original: SchemaID?
 
-    private static let names = ["guid", "fingerprint", "message", "subject", "version", "id"]
+    private static let names = FormObject.Names([
+        "guid", "fingerprint", "message", "subject", "version", "id",
+    ])
 
     public init(subject: String? = nil, version: Int32? = nil, message: String? = nil) {
         self.subject = subject
