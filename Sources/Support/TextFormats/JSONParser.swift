@@ -122,8 +122,13 @@ struct JSONParser<Tree: JSONTree> {
             if !takeByte(UInt8(ascii: "-")) { _ = takeByte(UInt8(ascii: "+")) }
             if takeDigits() == 0 { return nil }
         }
-        let digits = String(decoding: bytes[start..<position], as: UTF8.self)
-        return Tree(digits: digits, isWhole: isWhole)
+        return validText(start..<position).flatMap { Tree(digits: $0, isWhole: isWhole) }
+    }
+
+    /// `String(validating:)` is not specialized for slices, and would take a third of the parser's time.
+    private func validText(_ range: Range<Int>) -> String? {
+        guard let valid = try? UTF8Span(validating: bytes.span.extracting(range)) else { return nil }
+        return String(copying: valid)
     }
 
     private mutating func takeByte(_ byte: UInt8) -> Bool {
@@ -187,7 +192,7 @@ struct JSONParser<Tree: JSONTree> {
             position += 1
         }
         if takeByte(UInt8(ascii: "\"")) {
-            return String(validating: bytes[start..<position - 1], as: UTF8.self)
+            return validText(start..<position - 1)
         }
         var text = Array(bytes[start..<position])
         while let byte = next {
