@@ -42,6 +42,33 @@ import Testing
         #expect(a.beat().activeTasks == nil)
     }
 
+    @Test("a confirmation is asked for again if its old connection closes")
+    func closedConnection() throws {
+        let node = try GroupNode.forStreams()
+        let (a, b) = (StreamsThread("a", node), StreamsThread("b", node))
+        a.caller.connectionTime = Self.old
+        a.beat()
+        #expect(a.beat().activeTasks == nil, "the connection of the join is not old")
+        for thread in [b, a] { thread.beat() }
+        try node.crash()
+        a.beat()
+        a.caller.connectionTime = .max
+        #expect(a.beat().errorCode == .coordinatorLoadInProgress)
+        for thread in [a, b] { thread.beat() }
+        #expect(a.active.count == 2 && b.active.count == 2)
+    }
+
+    @Test("a consumer hears of a revocation however many responses are lost")
+    func lostResponses() throws {
+        let node = try GroupNode(topics: ["topic": 2])
+        var (a, b) = (ConsumerClient("a"), ConsumerClient("b"))
+        try a.enter(node)
+        try b.enter(node)
+        for _ in 0..<3 { node.ask(.beat("a", a.epoch, owned: a.owned)) }
+        try a.beat(node)
+        #expect(a.owned.count == 1)
+    }
+
     @Test("a consumer's report counts once its old connection is used again", arguments: [false, true])
     func consumer(afterFailover: Bool) throws {
         let node = try GroupNode(topics: ["topic": 2])

@@ -124,16 +124,16 @@ extension GroupMachine {
         updated.applyHeartbeat(request, caller)
         // Resolve the regular expression first, so that an invalid one leaves the group unchanged.
         if let pattern = updated.pattern { try resolve(pattern, draft) }
+        let key = MemberKey(group: request.groupID, member: id)
+        // The report may be kept, so the client must not decide its size.
+        let held = owned?.filter { member.assigned.contains($0, $1) || member.revoking.contains($0, $1) }
+        let verdict = try consumerHeartbeats[key, default: .init()].order.note(
+            epoch: request.memberEpoch, held, from: caller,
+            stored: (member.epoch, member.previousEpoch, member.state == .unrevoked))
         let isNewSubscription = draft.set(updated)
         if isNewSubscription { draft.group.matches.forget(id) }
         let hasNewMatches = checkPermissions(of: updated, caller, &draft, now)
         bringUpToDate(&draft, isNewSubscription || hasNewMatches, now)
-        let key = MemberKey(group: request.groupID, member: id)
-        // The report may be kept, so the client must not decide its size.
-        let held = owned?.filter { member.assigned.contains($0, $1) || member.revoking.contains($0, $1) }
-        let verdict = consumerHeartbeats[key, default: .init()].order.note(
-            epoch: request.memberEpoch, held, from: caller,
-            stored: (member.epoch, member.previousEpoch, member.state == .unrevoked))
         let mayBeLate = request.memberEpoch < verdict.highestEpoch
         // librdkafka does not confirm an empty assignment in the response to a join. So a member that would
         // keep nothing gets its partitions back, and revokes them after its next heartbeat.
@@ -147,7 +147,7 @@ extension GroupMachine {
         effects.isAtomic = consumerGroups[request.groupID] == nil
         effects.records += draft.records
         // Send the assignment only if the member may not have it: the member is joining, the assignment has
-        // changed, or the request has all fields set, as it does after an error.
+        // changed, the request has all fields set, as it does after an error, or it names revoked partitions.
         let isWhole =
             request.rebalanceTimeoutMilliseconds != -1 && owned != nil
             && (request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil)
@@ -156,7 +156,7 @@ extension GroupMachine {
             ? !next.assigned.isEmpty : member.epoch != request.memberEpoch || next.assigned != member.assigned
         let isDue = consumerHeartbeats[key, default: .init()].tells(
             anew: isAssignmentNew || verdict.isOnOldConnection)
-        let isTold = isDue || isJoining || isWhole
+        let isTold = isDue || isJoining || isWhole || held?.intersects(next.revoking) == true
         return ConsumerGroupHeartbeatResponse(
             memberID: id, memberEpoch: next.epoch,
             heartbeatIntervalMilliseconds: Int32(clamping: heartbeatInterval(of: request.groupID)),

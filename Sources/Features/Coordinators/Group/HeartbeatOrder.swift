@@ -1,3 +1,5 @@
+internal import KafkaProtocol
+
 /// Recognizes heartbeats that a member's later ones have overtaken, in consumer groups and streams groups.
 ///
 /// A request on a connection that the client has given up can still arrive. What it reports as owned may
@@ -33,7 +35,7 @@ struct HeartbeatOrder<Report> {
     mutating func note(
         epoch: Int32, _ report: Report?, from caller: GroupCaller,
         stored: (epoch: Int32, previousEpoch: Int32, isRevoking: Bool)
-    ) -> Verdict {
+    ) throws(GroupRefusal) -> Verdict {
         // A member that is new, or returns from a pause, has no positive epoch and starts afresh.
         highestEpoch = max(epoch, min(max(highestEpoch, stored.previousEpoch), stored.epoch))
         var verdict = Verdict(highestEpoch: highestEpoch)
@@ -44,7 +46,12 @@ struct HeartbeatOrder<Report> {
             verdict.isOnOldConnection = true
             return verdict
         }
-        currentConnection = connection
+        let isNew = exchange(&currentConnection, with: connection) < connection
+        if isNew, report == nil, earlier == nil, stored.isRevoking, !doubted.isEmpty {
+            // The confirmation may be on a connection that has closed. Clients repeat it after an error.
+            doubted = []
+            throw GroupRefusal(.coordinatorLoadInProgress, "The member must report its assignment again.")
+        }
         if report != nil { doubted = [] }
         verdict.report = report ?? earlier?.report
         // Except during a revocation, the response to the earlier report may have given the member more.

@@ -21,8 +21,6 @@ final class StreamsGroup: HeartbeatGroup {
         var isConfirmed = false
         var order: HeartbeatOrder<TaskSet>
 
-        init(_ now: CoordinatorMoment) { order = HeartbeatOrder(since: now.monotonicMilliseconds) }
-
         var deadline: Int64 { min(heartbeatDeadline, revocationDeadline) }
     }
 

@@ -7,6 +7,8 @@ final class StreamsGroups {
     private(set) var all: NameDictionary<StreamsGroup> = [:]
     /// The group of the last join, until its first record is appended.
     private var unrecorded: StreamsGroup?
+    /// How a session begins: at the connection of the last join, or at the end of loading.
+    private var newSession = StreamsGroup.Session(order: HeartbeatOrder())
     /// The IDs of groups, by the time at which a member's session may end.
     private var timers = DeadlineQueue<String>()
 
@@ -59,7 +61,8 @@ final class StreamsGroups {
             }
             var step = try StreamsHeartbeat(
                 request, in: group, environment.streamsSettings(of: id), environment)
-            let response = step.run(caller, now)
+            let response = try step.run(caller, now)
+            newSession.order = HeartbeatOrder(since: caller.connectionTime)
             workCount += step.workCount + step.plan.partitionCounts.count
             if all[id] == nil { unrecorded = group }
             if rival == .emptyClassic { effects.records.append(.classicGroup(id, nil)) }
@@ -127,6 +130,7 @@ final class StreamsGroups {
     // MARK: Sessions
 
     func loaded(_ now: CoordinatorMoment) {
+        newSession.order = HeartbeatOrder(since: now.monotonicMilliseconds)
         for (_, group) in all.sorted(by: { $0.key < $1.key }) {
             for member in group.members.keys.sorted() { restartDeadlines(of: member, in: group, now) }
         }
@@ -135,14 +139,14 @@ final class StreamsGroups {
     private func restartDeadlines(of id: String, in group: StreamsGroup, _ now: CoordinatorMoment) {
         guard let member = group.members[id] else { return }
         let timeout = Int64(max(member.metadata.rebalanceTimeoutMilliseconds, 0))
-        group.sessions[id, default: .init(now)].revocationDeadline =
+        group.sessions[id, default: newSession].revocationDeadline =
             member.current.revoking.isEmpty ? .max : now.deadline(after: timeout)
         extendSession(of: id, in: group, now)
     }
 
     private func extendSession(of id: String, in group: StreamsGroup, _ now: CoordinatorMoment) {
         guard group.members[id] != nil else { return }
-        group.sessions[id, default: .init(now)].heartbeatDeadline = now.deadline(
+        group.sessions[id, default: newSession].heartbeatDeadline = now.deadline(
             after: environment.streamsSettings(of: group.id).session)
         wake(group, at: group.sessions[id]?.deadline)
     }

@@ -2,7 +2,7 @@ internal import Base
 internal import KafkaProtocol
 
 /// Decides the records and the response for one heartbeat of a member that joins a streams group or stays in
-/// it. The initializer makes all checks, so a refused heartbeat changes nothing.
+/// it. All checks come first, so a refused heartbeat changes nothing.
 struct StreamsHeartbeat {
     private let request: StreamsGroupHeartbeatRequest
     private let group: StreamsGroup
@@ -103,7 +103,10 @@ struct StreamsHeartbeat {
 
     // MARK: Decisions
 
-    mutating func run(_ caller: GroupCaller, _ now: CoordinatorMoment) -> StreamsGroupHeartbeatResponse {
+    mutating func run(_ caller: GroupCaller, _ now: CoordinatorMoment) throws(GroupRefusal)
+        -> StreamsGroupHeartbeatResponse
+    {
+        let verdict = try noteOrder(caller)
         if group.isEmpty { group.endOfInitialDelay = now.deadline(after: settings.initialDelay) }
         if request.shutdownApplication {
             group.shutdownRequester = group.shutdownRequester ?? request.memberID
@@ -127,7 +130,6 @@ struct StreamsHeartbeat {
                 assign(epoch: epoch, now)
             }
         }
-        let verdict = noteOrder(caller)
         reconcile(verdict)
         return response(report: verdict.report)
     }
@@ -186,10 +188,10 @@ struct StreamsHeartbeat {
         records.append(.target(member: id, value))
     }
 
-    private func noteOrder(_ caller: GroupCaller) -> HeartbeatOrder<TaskSet>.Verdict {
+    private func noteOrder(_ caller: GroupCaller) throws(GroupRefusal) -> HeartbeatOrder<TaskSet>.Verdict {
         let current = member.current
         // The report may be kept, so the client must not decide its size.
-        let verdict = group.sessions[request.memberID]?.order.note(
+        let verdict = try group.sessions[request.memberID]?.order.note(
             epoch: request.memberEpoch, owned?.filter(current.holds), from: caller,
             stored: (current.epoch, current.previousEpoch, current.state == .unrevoked))
         return verdict ?? .init(highestEpoch: request.memberEpoch, report: owned, owned: owned)
