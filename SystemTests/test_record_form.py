@@ -140,6 +140,33 @@ def test_numbers_that_look_like_schema_ids_stay_as_they_are(source, target):
     source.write("avro", records(source))
     target.run("produce t --from-json", source.run("consume avro -e --json"))
     assert target.read("t") == records(target)
+    target.run("produce decoded --from-json", source.run("consume avro -o 1 -n 1 --json --decode"))
+    assert target.read("decoded")[0].key == keys[1]
+
+
+def test_values_of_eight_bytes_are_translated_like_their_neighbours_or_their_origin(source, target):
+    target.register_all()
+    values = '{"number":10000}\n{"number":1}\n'
+    source.run("produce t --schema avro-value", values)
+    for option in "", "--decode":
+        export = source.run(f"consume t -e --json {option}")
+        assert target.run("produce t --from-json", export) == ""
+        target.rest.post("storage/topics/t/records", export.encode(), 201)
+    newest = source.rest.get("storage/topics/t/records?decode=true&order=newest")
+    target.run("produce t --from-json", json.dumps(newest))
+    assert target.run("consume t -e --decode") == values * 5
+    source.run("produce letters --schema avro-value -H __dlq.errors.topic=avro", values.split()[0])
+    assert "guid" in source.run("consume letters -e --json") and source.objects("letters")[0]["valueSchema"]
+
+
+def test_a_copy_that_is_not_known_to_be_misread_goes_on_with_a_warning(source, target):
+    source.run("produce t --schema plain-value", '"a"\n"b"')
+    export = source.run("consume t -e --json")
+    assert target.run("produce t --from-json", export).count("is not registered here") == 1
+    assert target.read("t") == source.read("t")
+    redacted = json.loads(export.splitlines()[0]) | {"value": "redacted"}
+    timed = redacted | {"keyHex": f"{1_700_000_000_000:016x}"}
+    assert target.run("produce t --from-json", lines([redacted, timed])) == ""
 
 
 def test_exports_of_earlier_releases_are_imported_with_a_warning(source):

@@ -52,6 +52,7 @@ def test_a_refusal_names_the_field_and_nothing_is_written(site):
         ({"valueJson": wrong, "valueSchema": {"subject": "json-value"}}, 400, {"pointer": "/number"}),
         ({"valueJson": '{\n"a" 1}'}, 400, {"pointer": "", "line": 2, "column": 5}),
         ({"valueJson": None}, 400, {"error": "bad_request"}),
+        ({"valueSchema": {}}, 400, {"error": "bad_request"}),
         ({"keyJson": 1}, 404, {"error": "unknown_schema", "part": "key"}),
         ({"valueJson": {}, "valueSchema": SECOND | {"message": "Third"}}, 400, {"error": "bad_request"}),
         ({"valueJson": {}, "valueSchema": SECOND | {"id": 1}}, 400, {"error": "bad_request"}),
@@ -60,6 +61,7 @@ def test_a_refusal_names_the_field_and_nothing_is_written(site):
     for record, status, fields in refusals:
         answer = site.rest.post(RECORDS, {"records": [{"value": "first"}, record]}, status)
         assert answer == answer | fields | {"record": 1}
+    site.rest.post("storage/topics/avro/partitions/0", {"value": "", "partition": 7}, 400)
     assert site.read("avro") == []
 
 

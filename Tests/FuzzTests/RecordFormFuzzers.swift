@@ -10,7 +10,7 @@ let recordFormFuzzers = [
 
 private let guid = "00000000-0000-0000-0000-000000000007"
 private let lines = [
-    #"{"offset":1,"partition":2,"timestamp":-1,"key":"é\n","valueHex":"ff","headers":[{"keyBase64":"/w=="}]}"#,
+    #"{"offset":1,"timestamp":-1,"key":"é\n","valueHex":"ff","headers":[{"keyBase64":"/w=="}]}"#,
     #"{"records":[{"key":[1.10],"value":null,"timestamp":"5m"},{"valueJson":"7","headers":{"a":null}}]}"#,
     #"{"valueHex":"000000000902","valueSchema":{"guid":"\#(guid)"},"key":4,"keySchemaId":7}"#,
     #"{"valueJson":1,"headers":[{"key":"__value_schema_id","valueHex":"0000000001"}]}"#,

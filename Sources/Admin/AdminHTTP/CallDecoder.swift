@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import RecordForm
 internal import RecordFormat
 internal import SchemaFormat
@@ -64,7 +65,8 @@ final class CallDecoder {
     /// Nil if the part names no schema.
     func decode(_ part: RecordPart, of record: Record) -> DecodedPart? {
         let decoded = timed { () throws(RecordFault) in
-            try DecodedPart(part, of: record, topic: topic, decodes: true, registry.catalog)
+            try DecodedPart(
+                part, of: record, topic: record.originalTopic ?? topic, decodes: true, registry.catalog)
         }
         byteCount += decoded?.text?.count ?? 0
         return decoded

@@ -14,7 +14,7 @@ struct PostedRecords {
         "keepSchemaIds", .choice(["true", "false"]), standard: "false",
         "true: exported records keep their schema IDs, whatever those mean here")
     static let warningField = SchemaField(
-        "warning", .text, isOptional: true, "an exported record has a schema ID that it does not identify")
+        "warning", .text, isOptional: true, "about the first schema ID that was not translated")
 
     /// The request holds a thread while it fetches schemas and encodes.
     private static let lookUpLimit = 1_000
@@ -23,17 +23,19 @@ struct PostedRecords {
     private static let growthByteLimit = 64 << 20
 
     init(_ call: Call) throws(RequestRefusal) {
-        try self.init(Self.read(call), topic: call.text("topic"), call)
+        try self.init(
+            Self.read(call), topic: call.text("topic"), keepsIDs: call.text(Self.keepIDs.name) == "true", call
+        )
     }
 
-    init(_ incoming: [IncomingRecord], topic: String, _ call: Call) throws(RequestRefusal) {
+    init(_ incoming: [IncomingRecord], topic: String, keepsIDs: Bool, _ call: Call) throws(RequestRefusal) {
         let (registry, now) = (CallRegistry(call), Timestamp(call.timestamp))
-        let keepsIDs = call.textIfGiven(Self.keepIDs.name) == "true"
         let importer = RecordImporter(topic: topic, keepsIDs: keepsIDs, registry.catalog)
         let clock = call.server.timeSource
         let deadline = clock.monotonicNanoseconds().adding(milliseconds: call.answerMilliseconds)
         var freeByteCount = call.body.count + Self.growthByteLimit
         partitions = incoming.map(\.partition)
+        for record in incoming { importer.announce(record) }
         for (index, var record) in incoming.enumerated() {
             do throws(RecordFault) {
                 try registry.answering { () throws(RecordFault) in
@@ -48,7 +50,7 @@ struct PostedRecords {
             } catch {
                 throw RequestRefusal(error, record: index)
             }
-            if warning == nil { warning = importer.warning.map { "Record \(index): \($0)." } }
+            if warning == nil { warning = importer.warnings.first.map { "Record \(index): \($0)." } }
             var content = record.content
             content.timestamp = record.timestamp ?? now
             freeByteCount -= (content.key?.count ?? 0) + (content.value?.count ?? 0)
@@ -67,6 +69,11 @@ struct PostedRecords {
                 if let time = record.timestamp?.rawValue, time < 0, !record.isExported {
                     throw RecordFault("timestamp cannot be \(time)")
                 }
+                if let named = record.partition, !record.isExported,
+                    let path = call.integerIfGiven("partition"), named != path
+                {
+                    throw RecordFault("it is for partition \(named), and the path names \(path)")
+                }
                 records.append(record)
             }
         }
@@ -78,7 +85,7 @@ struct PostedRecords {
         } catch {
             lines = body.split { $0 == 0x0A || $0 == 0x0D }.filter { !RecordReader.isBlank($0) }
             guard lines.count > 1, (try? RecordReader(Array(lines[0]))) != nil else {
-                throw .badRequest("The body: \(error).", hint: BodyReader.reference)
+                throw .badRequest("The body is refused: \(error).", hint: BodyReader.reference)
             }
         }
         do throws(RecordFault) {

@@ -33,6 +33,7 @@ enum RecordJSON {
                 optional("subject", .text, "to encode with; else that of the topic"),
                 optional("version", .oneOf([.count, .choice(["latest"])])),
                 optional("id", .count, "in place of a subject"),
+                optional("hex", .text, printed), optional("json", .text, printed),
             ])
         ),
         ("Header", .object(headerFields)),

@@ -1,6 +1,7 @@
 internal import Base
 public import RecordFormat
 public import SchemaFormat
+internal import Schemas
 internal import TextFormats
 
 /// A record in the form of docs/reference/records.md, from a file or a request. `RecordImporter` completes
@@ -12,9 +13,11 @@ public struct IncomingRecord {
     /// A key or value that needs the registry.
     struct SchemaPart {
         let part: RecordPart
-        let wanted: WantedSchema
+        var wanted: WantedSchema
         /// What to encode; nil if the record has the bytes.
         let json: OrderedJSON?
+
+        var isUnidentified: Bool { wanted.guid == nil && !wanted.isChosen && wanted.original != nil }
     }
 
     /// The key, the value and the headers.
@@ -60,8 +63,8 @@ public struct IncomingRecord {
                 throw fault
             }
         }
-        if needsValue || isExported, content.value == nil, schemaParts.last?.part != .value,
-            object.written("value") == nil
+        if content.value == nil, schemaParts.last?.part != .value, object.written("value") == nil,
+            needsValue || isExported || PartFields.value.all.contains(where: { object[$0] != nil })
         {
             throw RecordFault("it has no value; a tombstone has \"value\":null")
         }
@@ -85,6 +88,14 @@ public struct IncomingRecord {
 
     private static let shortened = RecordFault(
         "it was shortened by a search; read the whole record from its partition, at its offset")
+
+    /// The ID that a key or value had where it was read.
+    func originalID(of part: RecordPart) -> SchemaID? {
+        if let one = schemaParts.first(where: { $0.part == part }), one.json != nil {
+            return one.wanted.original
+        }
+        return FramedPayload(part, of: content)?.id
+    }
 
     /// Has the key or value, which is the text of a JSON value, encoded.
     public mutating func encode(_ part: RecordPart, with wanted: WantedSchema) throws(RecordFault) {
@@ -115,6 +126,12 @@ public struct IncomingRecord {
         // dmq consume --decode prints JSON in place of the bytes, also a string or null.
         let isDecoded = (printedID != nil && object[names.error] == nil) || (isDocument && label != nil)
         if let json = field == names.json ? object[names.json] : isDecoded ? plain : nil {
+            if let hex = label?["hex"]?.text, label?["json"]?.text == json.printed,
+                let bytes = Hexadecimal.bytes(hex)
+            {
+                content[part] = bytes
+                return
+            }
             wanted.original = printedID
             if printedID == nil, let decoded = object[names.decoded] {
                 let inner = try FormObject(
@@ -137,7 +154,7 @@ public struct IncomingRecord {
         if wanted.guid != nil {
             schemaParts.append(SchemaPart(part: part, wanted: wanted, json: nil))
         } else if wanted.isChosen || (label != nil && !isExported) {
-            throw RecordFault("\(names.schema) is for JSON to encode; put that in \(names.json)")
+            throw names.misplacedJSON
         }
     }
 

@@ -18,6 +18,7 @@ final class PartFields: Sendable {
         ofContent = ofBytes + [json]
     }
 
+    var misplacedJSON: RecordFault { RecordFault("\(schema) is for JSON to encode; put that in \(json)") }
     var all: [String] { ofContent + [schema, schemaID, schemaGUID, decoded, error, size] }
 }
 

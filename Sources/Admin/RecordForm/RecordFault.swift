@@ -3,6 +3,7 @@ public import TextFormats
 
 /// Why a record cannot be read, encoded or decoded.
 public struct RecordFault: Error, CustomStringConvertible {
+    /// Decides the status of a response, and the way out.
     public enum Kind: Sendable, Equatable {
         case malformed
         /// The text to encode is no JSON.

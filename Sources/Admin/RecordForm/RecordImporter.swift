@@ -11,12 +11,18 @@ public final class RecordImporter {
     private let topic: String
     private let keepsIDs: Bool
     private let catalog: SchemaCatalog
-    private var matches: [WantedSchema: Entry] = [:]
-    /// Set by the first exported record that has a schema ID, and does not say what it stands for.
-    public private(set) var warning: String?
+    private var matches: [RecordPart: [WantedSchema: Result<Entry, RecordFault>]] = [:]
+    /// What IDs stand for in the export, also in records that were too short or too damaged to tell.
+    private var meanings: [RecordPart: [SchemaID: WantedSchema]] = [:]
+    private var keptIDs: Set<SchemaID> = []
+    private var hasDoubted = false
+    /// About schema IDs that were not translated. The caller removes those that it has reported.
+    public var warnings: [String] = []
 
     /// Higher numbers are most likely the beginning of other binary data.
     private static let highestLikelyID: Int32 = 1 << 20
+    /// The same for eight bytes, where a time in milliseconds begins like an ID of about 100,000.
+    private static let highestLikelyIDOfLong: Int32 = 1 << 16
 
     /// - Parameter keepsIDs: trusts that the IDs in records mean the same here.
     public init(topic: String, keepsIDs: Bool, _ catalog: SchemaCatalog) {
@@ -25,15 +31,35 @@ public final class RecordImporter {
         self.catalog = catalog
     }
 
+    /// Learns what the IDs of a record stand for, which may be ahead of its turn.
+    /// - Returns: the record, for completing only the parts that identify or choose their schemas.
+    @discardableResult
+    public func announce(_ record: IncomingRecord) -> IncomingRecord {
+        var record = record
+        record.isExamined = true
+        for one in record.schemaParts where one.wanted.guid != nil {
+            guard let id = record.originalID(of: one.part) else { continue }
+            meanings[one.part, default: [:]][id] = one.wanted
+        }
+        record.schemaParts.removeAll(where: \.isUnidentified)
+        return record
+    }
+
     /// Makes the record's `content` final. After a question it goes on where it was.
     public func complete(_ record: inout IncomingRecord) throws(RecordFault) {
-        if record.isExported, !record.isExamined, !keepsIDs, warning == nil { warning = doubt(about: record) }
+        if record.isExported, !record.isExamined, !keepsIDs {
+            identify(.key, of: &record)
+            identify(.value, of: &record)
+        }
         record.isExamined = true
         while let next = record.schemaParts.first {
             do throws(RecordFault) {
                 if let json = next.json {
                     try encode(json, next.part, next.wanted, &record.content)
                 } else if !keepsIDs {
+                    guard record.isExported || record.originalID(of: next.part) != nil else {
+                        throw next.part.fields.misplacedJSON
+                    }
                     try replaceID(next.part, next.wanted, &record.content)
                 }
             } catch var fault {
@@ -49,17 +75,25 @@ public final class RecordImporter {
         _ = try writer(entry(wanted, part), message: wanted.message)
     }
 
-    private func doubt(about record: IncomingRecord) -> String? {
-        for part in RecordPart.allCases {
-            let wanted = record.schemaParts.first { $0.part == part }?.wanted
-            if let wanted, wanted.guid != nil || wanted.isChosen { continue }
-            let id = wanted == nil ? FramedPayload(part, of: record.content)?.id : wanted?.original
-            guard case .number(let number) = id, number <= Self.highestLikelyID else { continue }
-            return
-                "the \(part.rawValue) seems to have the schema ID \(number), and the export does not say which "
-                + "schema that is; such IDs are kept, and another registry may read them as other schemas"
+    /// Gives a part that has only an ID the schema that other records have for it, or else warns.
+    private func identify(_ part: RecordPart, of record: inout IncomingRecord) {
+        let index = record.schemaParts.firstIndex { $0.part == part }
+        if let index, !record.schemaParts[index].isUnidentified { return }
+        guard let id = record.originalID(of: part) else { return }
+        let highest = record.content[part]?.count == 8 ? Self.highestLikelyIDOfLong : Self.highestLikelyID
+        if let meaning = meanings[part]?[id] {
+            guard let index else {
+                return record.schemaParts.append(.init(part: part, wanted: meaning, json: nil))
+            }
+            record.schemaParts[index].wanted.guid = meaning.guid
+            record.schemaParts[index].wanted.fingerprint = meaning.fingerprint
+        } else if case .number(...highest) = id, !exchange(&hasDoubted, with: true) {
+            let outcome =
+                index == nil ? "such IDs are kept" : "such JSON is encoded with the schema of its ID here"
+            warnings.append(
+                "the \(part.rawValue) seems to have the schema ID \(id), and the export does not say which "
+                    + "schema that is; \(outcome), so check that both registries agree on it")
         }
-        return nil
     }
 
     // MARK: Bytes
@@ -67,14 +101,21 @@ public final class RecordImporter {
     private func replaceID(_ part: RecordPart, _ wanted: WantedSchema, _ record: inout Record)
         throws(RecordFault)
     {
-        guard let old = FramedPayload(part, of: record)?.id else {
-            let names = part.fields
-            throw RecordFault(
-                "the \(names.text) has no schema ID; leave out \(names.schema), or put JSON in \(names.json)")
-        }
+        // The content of an exported record may have been replaced by text.
+        guard let old = FramedPayload(part, of: record)?.id else { return }
         var wanted = wanted
         wanted.original = old
-        let new = Self.id(of: try entry(wanted, part), like: old)
+        let new: SchemaID
+        do throws(RecordFault) {
+            new = Self.id(of: try entry(wanted, part), like: old)
+        } catch {
+            // A copy needs no registry, so it is refused only if it is known to be misread.
+            guard error.missingGUID != nil, (try? catalog.entry(.schema(old))) == nil else { throw error }
+            if keptIDs.insert(old).inserted {
+                warnings.append("\(error); its ID \(old) is kept, and may come to mean another schema")
+            }
+            return
+        }
         if new == old { return }
         if let index = record.schemaHeaderIndex(of: part) {
             record.headers[index].value?.replaceSubrange(..<old.byteCount, with: new.bytes)
@@ -101,8 +142,11 @@ public final class RecordImporter {
         do throws(EncodingFault) {
             payload = try schema.locatingEncode(json, message: message)
         } catch {
-            let hint =
+            var hint =
                 lacksMessage ? "; for another message, add \"\(part.fields.schema)\":{\"message\":NAME}" : ""
+            if json.isNull, wanted.original != nil {
+                hint = "; for a null \(part.rawValue), remove the schema's ID"
+            }
             throw RecordFault(
                 "the \(part.rawValue) does not fit \(entry.name): \(error)\(hint)",
                 .mismatch(pointer: error.pointer)
@@ -138,10 +182,13 @@ public final class RecordImporter {
 
     private func entry(_ wanted: WantedSchema, _ part: RecordPart) throws(RecordFault) -> Entry {
         if let text = wanted.guid, !keepsIDs || wanted.original == nil {
-            if let known = matches[wanted] { return known }
-            let found = try match(wanted, guid: WantedSchema.guid(text), part)
-            matches[wanted] = found
-            return found
+            if let known = matches[part]?[wanted] { return try known.get() }
+            let found = Result { () throws(RecordFault) in
+                try match(wanted, guid: WantedSchema.guid(text), part)
+            }
+            if case .failure(let fault) = found, fault.question != nil { throw fault }
+            matches[part, default: [:]][wanted] = found
+            return try found.get()
         }
         if let id = wanted.id { return try catalog.entry(.schema(.number(id))) }
         if let id = wanted.original, !wanted.isChosen { return try catalog.entry(.schema(id)) }
@@ -157,7 +204,10 @@ public final class RecordImporter {
             do throws(RecordFault) {
                 let entry = try catalog.entry(question)
                 if entry.fingerprint == wanted.fingerprint { return entry }
-                if entry.guid != guid { return nil }
+                guard entry.guid == guid else {
+                    if case .schema(let id) = question { reason += ", where its ID \(id) means another one" }
+                    return nil
+                }
                 if wanted.fingerprint == nil || !entry.hasReferences { return entry }
                 reason = "refers to other schemas here than where it was exported"
             } catch {

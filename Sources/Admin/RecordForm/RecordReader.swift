@@ -7,6 +7,8 @@ public struct RecordReader {
     private let items: [OrderedJSON]
     /// The text once more, with documents as they were written. Most records have none.
     private var verbatim: JSONValue?
+    /// The indexes of a page's records in the order of their logs. A search may return the newest first.
+    private var order: [Int]?
     private let isList: Bool
 
     /// A union or a repeated field adds a level to each level of a decoded record.
@@ -37,6 +39,11 @@ public struct RecordReader {
         // The responses of REST say more about their page, but nothing that could be meant for the records.
         if list.contains(where: { $0["offset"] == nil }) {
             _ = try FormObject(json, "a list of records", known: FormObject.Names(["records"]))
+        } else if json.fields?.count != 1 {
+            let places: [(Int64, Int64)] = list.map {
+                ($0["partition"]?.integer ?? 0, $0["offset"]?.integer ?? 0)
+            }
+            order = list.indices.sorted { places[$0] < places[$1] }
         }
         items = list
     }
@@ -49,7 +56,9 @@ public struct RecordReader {
     public mutating func record(at index: Int, needsValue: Bool, now: @autoclosure () -> Int64)
         throws(RecordFault) -> IncomingRecord
     {
-        try IncomingRecord(items[index], needsValue: needsValue, now: now()) { name throws(RecordFault) in
+        let index = order?[index] ?? index
+        return try IncomingRecord(items[index], needsValue: needsValue, now: now()) {
+            name throws(RecordFault) in
             if verbatim == nil { verbatim = try Self.parseVerbatim(bytes) }
             let item = isList ? verbatim?["records"]?.array?[index] : verbatim
             return Array((item?[name]?.text ?? "").utf8)
@@ -60,7 +69,7 @@ public struct RecordReader {
         do throws(JSONError) {
             return try JSONValue.parse(bytes, maximumDepth: documentDepth, verbatim: documentPaths)
         } catch {
-            throw RecordFault("it has \(error); write such a document as a string")
+            throw RecordFault("a document cannot be read: \(error); write it as a string")
         }
     }
 

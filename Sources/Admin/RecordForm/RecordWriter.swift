@@ -60,13 +60,18 @@ public enum RecordWriter: Sendable {
                 if case .failure(let fault) = content { json.field("error", fault.description) }
             }
         }
-        if decoded.identified == nil, decoded.message == nil { return }
+        // A number that only happens to fit a schema must not be encoded anew, unless its JSON is edited.
+        let isDoubtful = self == .commandLine && text != nil && decoded.identified == nil
+        if decoded.identified == nil, decoded.message == nil, !isDoubtful { return }
         json.object(names.schema) { json in
             if let entry = decoded.identified {
                 json.field("guid", entry.guidText)
                 json.field("fingerprint", entry.fingerprint)
             }
             if let message = decoded.message { json.field("message", message) }
+            guard isDoubtful else { return }
+            json.field("hex", bytes.map(Hexadecimal.text))
+            json.field("json", text)
         }
     }
 

@@ -15,7 +15,7 @@ public struct WantedSchema: Hashable, Sendable {
     var original: SchemaID?
 
     private static let names = FormObject.Names([
-        "guid", "fingerprint", "message", "subject", "version", "id",
+        "guid", "fingerprint", "message", "subject", "version", "id", "hex", "json",
     ])
 
     public init(subject: String? = nil, version: Int32? = nil, message: String? = nil) {

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 import DMQClient
 internal import RecordForm
@@ -64,7 +65,9 @@ final class SchemaDecoding {
             (retryTime, missCounts, isRegistryDown) = (nil, [:], false)
         }
         do throws(RecordFault) {
-            if let one = try DecodedPart(part, of: record, topic: topic, decodes: decodes, catalog) {
+            if let one = try DecodedPart(
+                part, of: record, topic: record.originalTopic ?? topic, decodes: decodes, catalog)
+            {
                 found.append(one)
             }
             return nil

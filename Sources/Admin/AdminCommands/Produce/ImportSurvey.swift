@@ -41,10 +41,10 @@ final class ImportSurvey {
         for (index, line) in lines.enumerated() where hasNews(line) {
             var place = start
             place.line += index
-            for var record in (try? LineImport.records(in: line)) ?? [] {
+            for record in (try? LineImport.records(in: line)) ?? [] {
                 needs.add(record, at: place)
                 do {
-                    try await lineImport.complete(&record, at: place)
+                    try await lineImport.check(record, at: place)
                 } catch {
                     throw BadLine(place: place, reason: "\(error)")
                 }

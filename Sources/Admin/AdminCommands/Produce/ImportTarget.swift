@@ -1,6 +1,6 @@
 import Base
 internal import ClusterTools
-import DMQClient
+@_spi(Commands) import DMQClient
 internal import KafkaProtocol
 internal import RecordForm
 internal import Settings
@@ -72,8 +72,8 @@ final class ImportTarget {
         guard let count = needs.declaredCount, count > partitionCount, !exchange(&hasWarned, with: true)
         else { return }
         Terminal.complain(
-            "warning: \(size), and the exported one has \(count); a record of another partition ends the import; "
-                + remedy)
+            "warning: \(size), and the exported one has \(count); a record of another partition "
+                + "ends the import; \(remedy)")
     }
 
     /// Creates a missing topic, unless the brokers are known not to do so for producers.

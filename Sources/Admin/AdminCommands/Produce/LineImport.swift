@@ -12,7 +12,6 @@ final class LineImport {
     private let admin: Admin
     private let catalog = SchemaCatalog()
     private let importer: RecordImporter
-    private var hasWarned = false
 
     init(_ options: ProduceOptions, _ client: Client) {
         self.options = options
@@ -91,9 +90,14 @@ final class LineImport {
                 "\(error); \(error.kind == .unknownSchema ? copying : "")use --keep-schema-ids to leave the "
                     + "IDs as they are")
         }
-        guard let warning = importer.warning, !exchange(&hasWarned, with: true) else { return }
-        Terminal.complain(
-            "warning: \(place): \(warning); compare dmq schema show --id in both clusters, or export again "
-                + "with dmq consume --json; --keep-schema-ids omits this warning")
+        for warning in exchange(&importer.warnings, with: []) {
+            Terminal.complain("warning: \(place): \(warning); --keep-schema-ids omits this warning")
+        }
+    }
+
+    /// Looks up the schemas of a record ahead of its turn.
+    func check(_ record: IncomingRecord, at place: InputPlace) async throws {
+        var record = importer.announce(record)
+        try await complete(&record, at: place)
     }
 }

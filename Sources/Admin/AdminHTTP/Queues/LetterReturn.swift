@@ -29,13 +29,14 @@ struct LetterReturn {
     func resend() throws(RequestRefusal) -> HTTPAnswer {
         let incoming = try PostedRecords.read(call)
         guard incoming.count == 1, let place = DeadLetter(incoming[0].content)?.partition,
-            let letter = DeadLetter(try PostedRecords(incoming, topic: place.topic, call).records[0]),
+            let letter = DeadLetter(
+                try PostedRecords(incoming, topic: place.topic, keepsIDs: true, call).records[0]),
             letter.group == call.text("group")
         else {
             throw .badRequest(
                 "The body is not one dead letter of this group.",
                 hint:
-                    "Send a record of the dead-letter topic with its \(QueueHeader.deadLetterPrefix)* headers."
+                    "Send the letter with its \(QueueHeader.deadLetterPrefix)* headers."
             )
         }
         switch try send(letter) {

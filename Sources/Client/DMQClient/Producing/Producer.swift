@@ -104,7 +104,7 @@ public final class Producer: @unchecked Sendable {
     }
 
     /// Waits until the producer knows the partitions that were added to a prepared topic.
-    package func prepare(topic: String, partitionCount: Int) async throws(ClientError) {
+    @_spi(Commands) public func prepare(topic: String, partitionCount: Int) async throws(ClientError) {
         let pause: Int64 = 20
         for _ in 0...configuration.topicMilliseconds / pause {
             if accumulator.partitions(of: topic)?.count ?? 0 >= partitionCount { return }
