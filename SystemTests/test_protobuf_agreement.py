@@ -301,7 +301,7 @@ def test_changed_texts_are_refused_if_protoc_refuses_them(registry, tmp_path, ca
             is_refused = compiled(tmp_path, changed) is None
             complaint = capfd.readouterr().err
             # Confluent's converter writes names that protoc refuses.
-            is_tolerated = "C++ scoping" in complaint or "JSON name" in complaint
+            is_tolerated = any(part in complaint for part in ("C++ scoping", "JSON name", 'ONE" is already'))
             if not is_tolerated and not (words[0] == "package" and words[1][:1] in tuple("-0123456789")):
                 assert (registry.stored(changed) is None) == is_refused, words
             words[index] = before
