@@ -52,12 +52,50 @@ def test_deletions_outlast_the_compaction_of_foreign_keys(system):
         level("gone", "NONE"),
         (gone[0], ""),
     )
-    node.run("schema take-over")
+    assert "deleted: subject gone" in node.run("schema take-over")
     for path in "subjects/a", "subjects/a?permanent=true", "config":
         node(f"DELETE /{path}")
     later = Node(system, *compacted(node.read("_schemas")))
     assert later("GET /subjects?deleted=true") == []
     assert later("GET /config/gone?defaultToGlobal=true") == {"compatibilityLevel": "BACKWARD"}
+
+
+def test_a_contested_id_keeps_its_meaning_after_compaction(system):
+    node = Node(system, version("a", 1, 1, INT), version("b", 1, 1, LONG))
+    node.run("schema take-over --force")
+    assert node("DELETE /subjects/a/versions/1") == 1
+    assert Node(system, *compacted(node.read("_schemas")))("GET /schemas/ids/1")["schema"] == INT
+
+
+def test_two_losers_stay_void_without_their_winner(system):
+    writes = [("w", 1, 0, 0), ("x", 1, 0, 1), ("y", 2, 1, 2), ("x", 2, 3, 1), ("y", 3, 4, 2)]
+    records = [
+        version(name, 1, id, f'{{"title":"{name}"}}', "JSON", seq=seq, node=by)
+        for name, id, seq, by in writes
+    ]
+    # An empty record leaves the same gap as compaction.
+    node = Node(system, ("", ""), *records[1:])
+    assert [(item["subject"], item["id"]) for item in node("GET /schemas")] == [("x", 2), ("y", 3)]
+
+
+def test_a_repaired_text_gets_a_new_id(system):
+    node = Node(system, version("s", 1, 1, '{"title":"a","title":"b"}', "JSON"))
+    node.run("schema take-over")
+    assert node.register("t", '{"title":"b"}', "JSON") == 2
+
+
+def test_a_stored_schema_with_a_wrong_default_can_be_shared_and_evolve(system):
+    def text(*defaults):
+        fields = [{"name": f"f{n}", "type": "string", "default": value} for n, value in enumerate(defaults)]
+        return json.dumps({"type": "record", "name": "R", "fields": fields})
+
+    node = Node(system, version("s", 1, 1, text(None)))
+    node.run("schema take-over")
+    assert [node.register("retries", text(None)), node.register("s", text(None, ""))] == [1, 2]
+    assert node.register("s", text(None, "", None)) == 40901
+    assert node.register("new", text(5)) == 42201
+    node("PUT /config/new", {"validateNewSchemas": False})
+    assert node.register("new", text(5)) == 3
 
 
 def test_ids_and_guids_that_a_release_has_given_out_after_a_take_over_stay(system):

@@ -169,7 +169,6 @@ def document(client):
 def errors(client):
     expect(client.get("/nothing/here", 404)["error"], "not_found")
     assert "/health/live" in client.get("/healt/live", 404)["hint"]
-    client.get("/", 404)
     client.get("//health//live", 404)
     client.get("/health/live/", 200)
     client.get("/health/%6cive", 200)
@@ -607,8 +606,8 @@ def pages(client):
         assert part in policy, policy
     assert "unsafe" not in policy and "http" not in policy, policy
     expect(page.headers["X-Content-Type-Options"], "nosniff")
-    expect(load("/", Accept="*/*").status, 404)
-    expect(load("/").status, 404)
+    expect(load("/", Accept="*/*").body, b"{}")
+    expect(load("/").body, b"{}")
     size, todo, done = 0, ["/console/app.js", "/console/style.css", "/console/icon.svg"], set()
     while todo:
         path = todo.pop()

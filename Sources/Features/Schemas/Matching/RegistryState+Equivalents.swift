@@ -2,9 +2,18 @@ internal import Base
 internal import SchemaFormat
 
 extension RegistryState {
+    /// The same schema has the same ID in all subjects.
+    /// - Parameter source: what a registration would store.
+    func knownSchema(for submitted: ComparedSchema, storedAs source: SchemaSource) -> StoredSchema? {
+        schemas(named: .guid(source.guid)).first { $0.source.isSame(as: source) }
+            ?? foreignSchema(equivalentTo: submitted, contract: source)
+    }
+
     /// The schema of any subject that another registry has stored for this text.
     /// - Parameter contract: has the metadata and the rules that it must have.
-    func foreignSchema(equivalentTo submitted: ComparedSchema, contract: SchemaSource) -> StoredSchema? {
+    private func foreignSchema(equivalentTo submitted: ComparedSchema, contract: SchemaSource)
+        -> StoredSchema?
+    {
         if foreignIDs.isEmpty { return nil }
         // Searching for the parts of its name is much faster than parsing all schemas.
         let firstRecord: [UInt8] = [0]
@@ -18,7 +27,9 @@ extension RegistryState {
             guard source.type == contract.type, source.metadataBytes == metadata, source.ruleBytes == rules,
                 schema.fingerprints.has(.meaning) || Self.has(words.suffix(4), in: Array(source.text.utf8))
             else { return false }
-            return submitted.isEquivalent(to: ComparedSchema(schema, self))
+            // A repaired text must not get the ID of the broken one.
+            let other = ComparedSchema(schema, self)
+            return submitted.isEquivalent(to: other) && other.isValid
         }
     }
 

@@ -49,7 +49,13 @@ struct CompatibilityCheck {
         -> [String]
     {
         let (level, source, parsed) = (configuration.level, try new.source(), try new.parsed())
-        try RegistryError.translating(try parsed.checkAsNew())
+        do throws(SchemaError) {
+            if configuration.validatesNewSchemas { try parsed.checkAsNew() }
+        } catch {
+            guard hasFlawedVersion || state.knownSchema(for: new.compared, storedAs: source) != nil else {
+                throw RegistryError(error)
+            }
+        }
         if level == .unchecked { return [] }
         // Normalizing can drop a default of Avro, which readers then lack.
         let reparsed = source.type == .avro ? try? ComparedSchema(submitted: source, state).parsed() : nil
@@ -64,6 +70,13 @@ struct CompatibilityCheck {
             if !found.isEmpty || !level.isTransitive { return found }
         }
         return []
+    }
+
+    /// A subject from earlier times must be able to evolve, and removing its flaw may be incompatible.
+    private var hasFlawedVersion: Bool {
+        guard let latest = state.latestVersion(of: subject), let parsed = try? state.parsed(latest.schema)
+        else { return false }
+        return (try? parsed.checkAsNew()) == nil
     }
 
     private func compare<Format: ParsedSchema>(_ new: Format, with version: SubjectVersion)

@@ -66,7 +66,6 @@ struct Registration {
                 + problems.joined(separator: "\n"))
     }
 
-    /// The same schema has the same ID in all subjects.
     private func schema(for source: SchemaSource, after highestID: Int32) throws(RegistryError)
         -> StoredSchema
     {
@@ -79,13 +78,7 @@ struct Registration {
             if submitted.match(in: [use]) != nil { return known }
             throw refusal("The ID \(id) belongs to another schema.")
         }
-        if let known = state.schemas(named: .guid(source.guid)).first(where: { $0.source.isSame(as: source) })
-        {
-            return known
-        }
-        if let known = state.foreignSchema(equivalentTo: submitted.compared, contract: source) {
-            return known
-        }
+        if let known = state.knownSchema(for: submitted.compared, storedAs: source) { return known }
         guard highestID < .max else {
             throw refusal("The highest ID is in use. Only imports can add schemas.")
         }

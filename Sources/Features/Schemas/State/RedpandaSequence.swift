@@ -5,12 +5,14 @@ internal import RecordFormat
 ///
 /// There a record with a value counts only if its `seq` is its offset. A restore or a copy changes offsets,
 /// but keeps the order. So a record is void if those before it leave no room for its `seq`. That misses a
-/// loser whose winner was compacted away, which looks like the beginning of a shifted copy. The next record
-/// tells the two apart.
+/// loser whose winner was compacted away, which looks like the beginning of a shifted copy. The next records
+/// tell the two apart.
 struct RedpandaSequence: Sendable {
     /// At Redpanda, the next record had at least this offset.
     private var lowest: Int64 = 0
     private var lastOffset: Int64 = -1
+    private var entryCount: Int64 = 0
+    private var hasGap = false
     private var isShifted = false
     /// These count only if the topic turns out to be a copy.
     private var doubtful: [TopicEntry] = []
@@ -19,15 +21,27 @@ struct RedpandaSequence: Sendable {
     private var written: Set<[UInt8]> = []
     private var deleted: Set<[UInt8]> = []
 
+    /// More losers in a row are less likely than a shift.
+    private static let longestRace = 4
+
     var voidEntries: [TopicEntry] { losers + doubtful }
 
     /// Redpanda's registry uses no transactions, so this is a copy, in which markers take offsets.
     mutating func noteTransaction() { isShifted = true }
 
+    /// Several nodes can lose to one missing winner. But each reads its own record before it writes again.
+    private func mayHaveLost(_ entry: TopicEntry, _ sequence: Int64) -> Bool {
+        if doubtful.isEmpty { return true }
+        guard hasGap, doubtful.count < Self.longestRace else { return false }
+        return !doubtful.contains { $0.node == entry.node && $0.offset.rawValue >= sequence }
+    }
+
     /// The records that take effect with this one, in their order.
     mutating func admit(_ entry: TopicEntry) -> [TopicEntry] {
-        guard let sequence = entry.sequence else { return [entry] }
         let offset = entry.offset.rawValue
+        hasGap = offset > entryCount
+        entryCount += 1
+        guard let sequence = entry.sequence else { return [entry] }
         let previous = exchange(&lastOffset, with: offset)
         guard (entry.hasValue ? written.insert(entry.keyBytes) : deleted.insert(entry.keyBytes)).inserted
         else {
@@ -40,8 +54,7 @@ struct RedpandaSequence: Sendable {
             return entry.hasValue ? [] : [entry]
         }
         lowest = sequence.addingSaturated(1)
-        // A second late record shows a shift, unless its winner may be missing too.
-        if sequence < offset, !isShifted, doubtful.isEmpty || sequence > previous {
+        if sequence < offset, !isShifted, sequence > previous || mayHaveLost(entry, sequence) {
             doubtful.append(entry)
             return []
         }

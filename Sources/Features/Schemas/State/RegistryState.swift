@@ -58,6 +58,8 @@ public struct RegistryState: Sendable {
     private(set) var remains = ForeignRemains()
     /// For each ID, the last version that has lost a race at Redpanda.
     private var voidVersions: [Int32: SubjectVersion] = [:]
+    /// It goes on serving the IDs of these versions until their records are compacted away.
+    private(set) var removedByKarapace: [Int32: VersionKey] = [:]
     /// The skipped records that no later one has replaced, by their keys.
     private(set) var skipped: [[UInt8]: SkippedRecord] = [:]
 
@@ -152,10 +154,11 @@ public struct RegistryState: Sendable {
         do throws(SchemaError) {
             guard let record = try RegistryRecord(entry) else { return }
             remains.note(entry, record)
-            if case .removal(let key) = record, entry.isDeletionOfKarapace { dropLevel(with: key) }
+            if case .removal(let key) = record, entry.isDeletionOfKarapace { noteRemovalByKarapace(of: key) }
             try apply(record)
             skipped[entry.keyBytes] = nil
         } catch {
+            remains.noteRival(entry)
             skip(
                 SkippedRecord(offset: entry.offset, subject: entry.subject, reason: "\(error)"),
                 key: entry.keyBytes)
@@ -177,7 +180,8 @@ public struct RegistryState: Sendable {
         highestID = max(highestID, version.schema.id)
     }
 
-    private mutating func dropLevel(with key: VersionKey) {
+    private mutating func noteRemovalByKarapace(of key: VersionKey) {
+        if let id = self[key]?.schema.id { removedByKarapace[id] = key }
         guard subjects[key.subject]?.count == 1, self[key] != nil, configurations[key.subject] != nil else {
             return
         }
@@ -216,7 +220,9 @@ public struct RegistryState: Sendable {
             guard version.origin == .own, let void = voidVersions[id], uses[id] == [void.key],
                 void.schema.source.isSame(as: version.schema.source)
             else {
-                throw .invalidData("the ID \(id) of version \(key.number) belongs to another schema already")
+                let owner = quotedText(uses[id]?.min()?.subject ?? "")
+                throw .invalidData(
+                    "the ID \(id) of version \(key.number) belongs to another schema already, in \(owner)")
             }
             try insert(void)
         }

@@ -59,6 +59,7 @@ struct SubjectConfiguration: Sendable {
     }
     /// Only versions that agree in this property of their metadata are compared.
     var group: String? { fields["compatibilityGroup"]?.text }
+    var validatesNewSchemas: Bool { fields["validateNewSchemas"]?.boolean ?? true }
     var normalizes: Bool { fields["normalize"]?.boolean ?? false }
     /// The subject that this one stands for.
     var alias: String? { fields["alias"]?.text.flatMap { $0.isEmpty ? nil : $0 } }
@@ -92,9 +93,9 @@ struct SubjectConfiguration: Sendable {
         case "compatibilityPolicy":
             if CompatibilityPolicy(rawValue: word) != nil { return .text(word) }
             throw RegistryError(.invalidLevel, "Invalid compatibility policy. Use STRICT or LENIENT.")
-        case "normalize":
+        case "normalize", "validateNewSchemas":
             if let flag = value.boolean ?? Bool(word.lowercased()) { return .bool(flag) }
-            throw RegistryError(.badRequest, "The field normalize must be true or false.")
+            throw RegistryError(.badRequest, "The field \(name) must be true or false.")
         case "alias", "compatibilityGroup":
             guard let text = value.text else {
                 throw RegistryError(.badRequest, "The field \(name) must be a string.")

@@ -18,7 +18,7 @@ struct TopicEntry: Sendable {
     let offset: Offset
     let keyBytes: [UInt8]
     let key: OrderedJSON
-    private let valueBytes: [UInt8]?
+    let valueBytes: [UInt8]?
 
     /// Nil for a record without any content.
     init?(_ record: Record) throws(SchemaError) {
@@ -30,6 +30,7 @@ struct TopicEntry: Sendable {
     var subject: String? { key["subject"]?.text }
     /// The offset that a node of Redpanda has expected the record to get.
     var sequence: Int64? { key["seq"]?.integer }
+    var node: Int64? { key["node"]?.integer }
     var hasValue: Bool { valueBytes?.isEmpty == false }
     /// The others delete with null.
     var isDeletionOfKarapace: Bool { valueBytes?.isEmpty == true }

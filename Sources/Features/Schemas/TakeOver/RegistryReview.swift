@@ -10,6 +10,8 @@ public struct RegistryFinding: Sendable {
         case lost
         /// It is served, but not all calls work.
         case limited
+        /// It was deleted permanently, which consumers may not have noticed yet.
+        case deleted
         /// The other registry has ignored a record too.
         case ignored
         /// The running registry gives another answer.
@@ -73,6 +75,13 @@ public struct RegistryReview {
             }
             found += (state.subjects[subject] ?? []).compactMap(limit)
         }
+        for (id, key) in state.removedByKarapace.sorted(by: { $0.key < $1.key })
+        where state.schemas[id] == nil {
+            found.append(
+                RegistryFinding(
+                    .deleted, key.subject,
+                    "Karapace may still serve the ID \(id) of version \(key.number), and dmq does not"))
+        }
         let scopes: [String?] = [nil] + state.configuredSubjects.sorted()
         for subject in scopes {
             guard let setting = state.ownConfiguration(of: subject)?.unservedSetting else { continue }
@@ -88,16 +97,14 @@ public struct RegistryReview {
     }
 
     private func limit(of version: SubjectVersion) -> RegistryFinding? {
-        var consequence = "cannot be decoded or compared"
         do throws(SchemaError) {
-            let parsed = try state.parsed(version.schema)
-            consequence = "a new version like it is refused"
-            if state.latestVersion(of: version.key.subject)?.key == version.key { try parsed.checkAsNew() }
+            _ = try state.parsed(version.schema)
             return nil
         } catch {
             return RegistryFinding(
                 .limited, version.key.subject,
-                "version \(version.key.number) keeps the ID \(version.schema.id), but \(consequence): \(error)"
+                "version \(version.key.number) keeps the ID \(version.schema.id), "
+                    + "but cannot be decoded or compared: \(error)"
             )
         }
     }
