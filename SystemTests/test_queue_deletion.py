@@ -1,5 +1,6 @@
 """`dmq queue delete`, and which share groups are queues."""
 
+import sys
 import urllib.request
 
 import confluent_kafka
@@ -107,7 +108,30 @@ def test_topics_of_others_stay(site):
     site.dmq("queue create jobs --topic older")
     assert site.json("queue dead-letters jobs") == []
     assert "older than the queue" in kept(site, "jobs --keep-topics")["older"]
+    assert "dlq.jobs" in kept(site, "jobs")
     assert topics(site) == {"jobs", "dlq.jobs", "older"}
+
+
+def test_jobs_in_flight_hold_a_deletion_up(site):
+    site.dmq("queue create jobs")
+    Jobs(site.address).send("a")
+    Jobs(site.address).take(1)
+    assert "1 job in flight" in site.dmq("queue delete jobs", 1)
+    site.dmq("queue purge jobs")
+    site.dmq("group delete-offsets jobs --topic jobs")
+    assert (kept(site, "jobs"), topics(site)) == ({}, set())
+
+
+def test_nothing_is_deleted_while_a_group_rebalances(system):
+    site = Queue(system, system.broker({**SMALL, "group.initial.rebalance.delay.ms": "200000"}).address)
+    site.dmq("queue create jobs")
+    # In a process of its own, because closing it would wait for the rebalance.
+    settings = {"bootstrap.servers": site.address, "group.id": "new"}
+    code = f"from confluent_kafka import Consumer; c = Consumer({settings}); c.subscribe(['jobs']); c.poll()"
+    system.start("reader", sys.executable, "-c", code)
+    eventually(lambda: "PreparingRebalance" in site.dmq("group list"))
+    eventually(lambda: "group new waits" in site.dmq("queue delete jobs --timeout 1s", 1))
+    assert topics(site) == {"jobs", "dlq.jobs"}
 
 
 def test_a_restored_topic_has_no_owner(system, site):

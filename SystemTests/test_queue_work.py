@@ -169,6 +169,28 @@ def test_a_job_over_its_time_limit_fails(create):
     assert (output.count("--time-limit"), queue.count("dead")) == (2, 1)
 
 
+def test_the_children_of_a_failed_command_are_stopped(create):
+    queue = create()
+    queue.send("a")
+    script = queue.script("hold & until [ -s held ]; do sleep 0.05; done; exit 65")
+    try:
+        assert "rejected" in queue.dmq("work", "-n", 1, "--grace", "200ms", *script)
+        eventually(lambda: have_ended(queue.held(1)))
+    finally:
+        queue.open()
+
+
+def test_a_stalled_reader_of_messages_does_not_hold_the_worker(create):
+    queue = create("--attempts", 2)
+    queue.send("a")
+    words = queue.command("work", "--time-limit", "200ms", "--", "sh", "-c", "exec yes >&2")
+    with subprocess.Popen(words, stderr=subprocess.PIPE) as worker:
+        try:
+            eventually(lambda: queue.count("dead") == 1)
+        finally:
+            worker.kill()
+
+
 def test_exit_leaves_delayed_jobs(create):
     queue = create("--delay", "1h")
     queue.send("a")

@@ -4,6 +4,22 @@ internal import SystemIO
 
 /// Prints the errors and warnings of commands.
 public enum Terminal {
+    private static let writer = WorkerThreads(limit: 1, name: "dmq-messages")
+    private static let usesWriter = Locked(false)
+    private static let drainMilliseconds: Int64 = 2000
+
+    /// Runs `body` while another thread prints the messages, so that a stalled reader does not hold it up.
+    /// Messages that overflow that thread's queue are dropped.
+    static func withoutWaiting<Value>(_ body: () async -> Value) async -> Value {
+        usesWriter.withLock { $0 = true }
+        let value = await body()
+        usesWriter.withLock { $0 = false }
+        let drained = Pause()
+        _ = try? writer.submit { drained.end() }
+        drained.wait(nanoseconds: .nanoseconds(milliseconds: drainMilliseconds))
+        return value
+    }
+
     /// Prints a message of one line on the standard error. Control characters are escaped, since names in it
     /// may come from any client.
     public static func complain(_ text: String) { complain(lines: [text]) }
@@ -17,6 +33,8 @@ public enum Terminal {
         let text = lines.map(escapingControls).joined(separator: "\n")
         let isColoured = StandardStream.error.isTerminal
         let name = isColoured ? "\u{1B}[31mdmq\u{1B}[0m" : "dmq"
-        _ = try? StandardStream.error.write("\(name): \(text)\n")
+        let write: @Sendable () -> Void = { _ = try? StandardStream.error.write("\(name): \(text)\n") }
+        if usesWriter.withLock({ $0 }), (try? writer.submit(write)) != nil { return }
+        write()
     }
 }

@@ -4,6 +4,7 @@ internal import CommandLineKit
 @_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
 internal import RecordFormat
+internal import Settings
 internal import TextFormats
 
 /// `dmq queue delete`. The group goes first, because the broker refuses that while workers run. The topics
@@ -12,7 +13,8 @@ struct QueueDeletion {
     static let description = CommandDescription(
         name: "delete", summary: "Deletes a queue with its jobs, dead letters and settings.",
         options: [
-            CommandOption("keep-topics", .flag, summary: "delete no topic"),
+            CommandOption(
+                "keep-topics", .flag, summary: "the topics stay, and no longer belong to the queue"),
             CommandOption("if-exists", .flag, summary: "a missing queue is not an error"), DryRun.option,
         ], arguments: QueueCommand.name,
         examples: [
@@ -37,14 +39,11 @@ struct QueueDeletion {
             if command.flag("if-exists") { return true }
             throw CommandFailure.noQueue(name)
         }
-        if let count = parts.group?.members.count, count > 0 {
-            let text =
-                "queue \(name) has \(counted(count, "worker")), which must end first; "
-                + "a killed one counts until its session times out"
+        if let text = Self.activity(of: parts) {
             guard command.isDryRun else { throw CommandFailure(text) }
             Terminal.complain(text)
         }
-        try await protectTopics(&parts)
+        if !command.flag("keep-topics") { try await protectTopics(&parts) }
 
         if parts.group != nil {
             let jobs = parts.unfinishedCount.map { counted($0, "unfinished job") }
@@ -66,14 +65,36 @@ struct QueueDeletion {
         return isClean
     }
 
+    private static func activity(of parts: QueueParts) -> String? {
+        if let count = parts.group?.members.count, count > 0 {
+            return "queue \(parts.name) has \(counted(count, "worker")), which must end first; "
+                + "a killed one counts until its session times out"
+        }
+        // Workers over REST are no members.
+        if parts.inFlightCount == 0 { return nil }
+        return
+            "queue \(parts.name) has \(counted(parts.inFlightCount, "job")) in flight; wait, or run dmq queue purge"
+    }
+
+    /// Otherwise a later run would take the topic for the rest of an interrupted one.
+    /// - Returns: why it stays.
+    private func disown(_ topic: String) async throws -> String {
+        do {
+            try await admin.alterSettings(
+                of: .topic(topic), [(TopicSettings.queueOwner.name, .delete)], onlyValidates: command.isDryRun
+            )
+            return "--keep-topics is given"
+        } catch {
+            guard error.code == .topicAuthorizationFailed else { throw error }
+            return "only until a run without --keep-topics, because you may not change its settings"
+        }
+    }
+
     private func protectTopics(_ parts: inout QueueParts) async throws {
         let own = parts.topics.indices.filter { parts.topics[$0].objection == nil }
-        if own.isEmpty || command.flag("keep-topics") {
-            for index in own { parts.topics[index].objection = "--keep-topics is given" }
-            return
-        }
+        if own.isEmpty { return }
         do {
-            let users = try await TopicUsers(of: own.map { parts.topics[$0].name }, besides: name, admin)
+            let users = try await TopicUsers(of: own.map { parts.topics[$0].name }, besides: name, client)
             for index in own { parts.topics[index].objection = users.objection(to: parts.topics[index].name) }
         } catch {
             throw CommandFailure(
@@ -85,6 +106,9 @@ struct QueueDeletion {
     /// - Returns: false if the broker refuses it.
     private func remove(_ topic: inout QueueParts.Topic) async throws -> Bool {
         var isClean = true
+        if topic.objection == nil, command.flag("keep-topics") {
+            topic.objection = try await disown(topic.name)
+        }
         if topic.objection == nil, !command.isDryRun,
             case .failure(let error)? = try await admin.deleteTopics([topic.name])[topic.name],
             error.code != .unknownTopicOrPartition

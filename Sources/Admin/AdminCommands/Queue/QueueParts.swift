@@ -19,6 +19,7 @@ struct QueueParts {
     let group: GroupDescription?
     /// Nil if a leader has not responded.
     private(set) var unfinishedCount: Int64?
+    let inFlightCount: Int64
     /// The names of the settings that the group has changed.
     let settings: [String]
     /// Whether the group with the progress of redrives exists; nil if the user may not know.
@@ -41,6 +42,7 @@ struct QueueParts {
         settings = changed.map(\.name)
 
         let offsets = try await admin.shareGroupOffsets(of: name)
+        inFlightCount = QueueFigures(adding: offsets.values.compactMap { try? $0.get().figures }).inFlight
         let lags = offsets.values.compactMap { try? $0.get().lag }
         if lags.count == offsets.count { unfinishedCount = lags.reduce(0, &+) }
         var letterTopics = changed.filter { $0.name == GroupSetting.deadLetterTopic.name }.compactMap(\.value)
@@ -52,8 +54,8 @@ struct QueueParts {
         }
 
         let used = NameSet(offsets.keys.map(\.topic) + letterTopics)
-        // Without its group, only their owner leads to the queue's topics.
-        let others = group == nil ? Array(try await admin.describeTopics().keys) : []
+        // Without the group's offsets, only their owner leads to the queue's topics.
+        let others = offsets.isEmpty ? Array(try await admin.describeTopics().keys) : []
         for topic in NameSet(Array(used) + others).sorted() where !topic.isEmpty {
             do throws(ClientError) {
                 let objection = try await foreignOwnership(of: topic, admin)

@@ -8,18 +8,21 @@ internal import Settings
 /// Finds the groups and mirrors that use topics, apart from one queue.
 struct TopicUsers {
     private let queue: String
-    private let admin: Admin
+    private let client: Client
     private var uses: NameDictionary<[String]> = [:]
     /// The missing permission that may hide some.
     private var denial: String?
 
+    private var admin: Admin { Admin(client) }
+
     private static let namedCount = 3
+    private static let pauseMilliseconds: Int64 = 250
     private static let denials: [ErrorCode?] = [.clusterAuthorizationFailed, .groupAuthorizationFailed]
 
-    /// - Throws: if a broker or a coordinator does not respond.
-    init(of topics: [String], besides queue: String, _ admin: Admin) async throws {
+    /// - Throws: if a broker or a coordinator does not respond, or a group keeps rebalancing.
+    init(of topics: [String], besides queue: String, _ client: Client) async throws {
         self.queue = queue
-        self.admin = admin
+        self.client = client
         do {
             // First, because it is refused without Describe on the cluster, whereas the list of groups would
             // just be shorter.
@@ -76,14 +79,23 @@ struct TopicUsers {
 
     private func partitions(of group: GroupListing) async throws -> [TopicPartition] {
         if group.isShareGroup { return Array(try await admin.shareGroupOffsets(of: group.id).keys) }
-        var partitions = Array(try await admin.groupOffsets(of: group.id).keys)
-        if group.state == "Empty" { return partitions }
-        // Members may not have committed yet.
-        for member in try await admin.describeGroup(group.id).members {
-            partitions += member.partitions ?? []
-            partitions += member.target ?? []
+        let committed = Array(try await admin.groupOffsets(of: group.id).keys)
+        guard group.state != "Empty", group.protocolType == "consumer" || group.isStreamsGroup else {
+            return committed
         }
-        return partitions
+        // Members may not have committed yet, and show no partitions while they wait for an assignment.
+        for _ in 0...client.configuration.apiMilliseconds / Self.pauseMilliseconds {
+            let found = try await admin.describeGroup(group.id)
+            var assigned: [TopicPartition] = []
+            for member in found.members {
+                assigned += member.partitions ?? []
+                assigned += member.target ?? []
+            }
+            let isSettled = found.state == "Stable" && !found.isStreamsGroup
+            if isSettled || found.members.isEmpty || !assigned.isEmpty { return committed + assigned }
+            try await client.pause(milliseconds: Self.pauseMilliseconds)
+        }
+        throw CommandFailure("group \(group.id) waits for its assignment")
     }
 
     /// A queue's settings may exist before its group.

@@ -37,7 +37,7 @@ final class HeldRecords: Sendable {
     var open: RangeSet<Int64> { state.withLock { $0.open } }
     var hasUnsent: Bool { state.withLock { !$0.unsent.isEmpty } }
     var loss: ClientError? { state.withLock { $0.loss } }
-    var isLost: Bool { state.withLock { $0.loss != nil } }
+    var isLost: Bool { loss != nil }
     var isSettled: Bool { state.withLock { $0.open.isEmpty && $0.unsent.isEmpty } }
 
     /// Whether any of these offsets is open, or has an unsent acknowledgement.

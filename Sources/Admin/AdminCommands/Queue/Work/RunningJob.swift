@@ -23,7 +23,9 @@ final class RunningJob {
     let processes: ProcessGroup
     /// How the command has ended.
     var end: ProcessEnd?
-    /// Once the job is being stopped: when it gets SIGKILL.
+    /// Whether the worker has interrupted the command.
+    private(set) var isStopped = false
+    /// Once the processes have got SIGTERM: when they get SIGKILL.
     private var killTime: UInt64?
     private var isKilled = false
     private let deadline: UInt64
@@ -45,20 +47,24 @@ final class RunningJob {
         graceMilliseconds = options.graceMilliseconds
     }
 
-    var isStopped: Bool { killTime != nil }
-
-    /// A stopped shell ends before its children, which must not go on beside the next attempt.
-    var isOver: Bool { end != nil && (!isStopped || isKilled || processes.isEmpty) }
+    /// A stopped or failed shell ends before its children, which must not go on beside the next attempt.
+    var isOver: Bool { end != nil && (killTime == nil || isKilled || processes.isEmpty) }
 
     func stop(because reason: String, now: UInt64) {
         if isStopped || end != nil { return }
-        killTime = now.adding(milliseconds: graceMilliseconds)
-        processes.send(.terminate)
+        isStopped = true
+        terminate(now: now)
         record.report("stopped, because \(reason)")
     }
 
-    /// Stops a job that has lost its lock or run out of time.
+    private func terminate(now: UInt64) {
+        killTime = now.adding(milliseconds: graceMilliseconds)
+        processes.send(.terminate)
+    }
+
+    /// Stops a job that has lost its lock or run out of time, and what a failed command has left running.
     func supervise(now: UInt64) {
+        if let end, end != .exited(status: 0), killTime == nil { terminate(now: now) }
         if let loss = record.loss { stop(because: "its lock is lost: \(loss)", now: now) }
         if now >= deadline { stop(because: "it has reached --time-limit", now: now) }
         if let killTime, now >= killTime, !isKilled {

@@ -56,8 +56,10 @@ enum WorkCommand {
         let signals = try StopSignals.catchAll()
         let source = JobSource(
             options: options, client: client, consumer: try ShareConsumer(client, configuration))
-        let isClean = await JobLoop(source, signals).run()
-        return await source.close() && isClean
+        return await Terminal.withoutWaiting {
+            let isClean = await JobLoop(source, signals).run()
+            return await source.close() && isClean
+        }
     }
 
     private static func topics(of queue: String, _ client: Client) async throws -> [String] {
