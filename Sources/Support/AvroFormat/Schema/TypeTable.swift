@@ -20,13 +20,13 @@ struct TypeTable: Sendable {
     var current: Segment { (types.current, kinds.current) }
 
     subscript(index: TypeIndex) -> AvroType {
-        get { types[index] }
+        get { types.original(at: index) }
         set { (types[index], kinds[index]) = (newValue, newValue.kind) }
     }
 
     @inline(__always)
     func kind(of index: TypeIndex) -> AvroType.Kind {
-        index < primitiveKinds.count ? primitiveKinds[index] : kinds[index]
+        index < primitiveKinds.count ? primitiveKinds[index] : kinds.original(at: index)
     }
 
     mutating func beginSegment() {

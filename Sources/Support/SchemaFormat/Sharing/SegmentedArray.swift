@@ -54,10 +54,17 @@ public struct SegmentedArray<Element> {
             if id == current.id {
                 yield &current.elements[position]
             } else {
-                let original = shared[place(of: id)].elements[position]
+                let original = original(at: index)
                 yield &replacements[index, default: original]
             }
         }
+    }
+
+    /// An element without regard to replacements. Unlike the subscript, it allocates in no build.
+    @inlinable @inline(__always)
+    public func original(at index: Int) -> Element {
+        let (id, position) = Self.parts(of: index)
+        return id == current.id ? current.elements[position] : shared[place(of: id)].elements[position]
     }
 
     @inlinable static func parts(of index: Int) -> (id: Int, position: Int) {
