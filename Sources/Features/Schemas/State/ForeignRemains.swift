@@ -10,8 +10,8 @@ struct ForeignRemains: Sendable {
     private var spellings: [[UInt8]: Set<[UInt8]>] = [:]
     /// Karapace drops the level of a subject with its last version, and writes no record for that.
     private var droppedLevels = NameSet()
-    /// The skipped versions whose IDs belong to other schemas, by dmq's spelling of their keys. They must stay
-    /// behind the owner's record, because the first one with an ID counts.
+    /// The skipped versions whose IDs belong to other schemas, by dmq's spelling of their keys. They must
+    /// stay behind the owner's record, because the first one with an ID counts.
     private var rivals: [[UInt8]: (id: Int32, entry: TopicEntry)] = [:]
 
     /// Keeps a change far below the size limit of a batch.

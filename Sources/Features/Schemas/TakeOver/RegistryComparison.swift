@@ -44,6 +44,16 @@ public struct RegistryComparison {
         return found
     }
 
+    private func isSame(_ source: SchemaSource, as version: SubjectVersion) -> Bool {
+        let (theirs, ours) = (ComparedSchema(submitted: source, state), ComparedSchema(version.schema, state))
+        if theirs.isEquivalent(to: ours) { return true }
+        // Karapace loses escapes in Protobuf's options once more when it reads its own record.
+        guard version.origin == .karapace, source.type == .protobuf, theirs.hasReferences(of: ours) else {
+            return false
+        }
+        return source.text.filter { $0 != "\\" } == ours.source.text.filter { $0 != "\\" }
+    }
+
     private func level(of scope: [String]) throws -> String? {
         try ask(["config"] + scope, nil)?["compatibilityLevel"]?.text
     }
@@ -67,8 +77,7 @@ public struct RegistryComparison {
             guard other["id"]?.int32 == own.schema.id else {
                 return "\(name) has the ID \(other["id"]?.printed ?? "null") there and \(own.schema.id) here"
             }
-            let theirs = ComparedSchema(submitted: try SchemaSource(other), state)
-            return theirs.isEquivalent(to: ComparedSchema(own.schema, state))
+            return isSame(try SchemaSource(other), as: own)
                 ? nil : "\(name) with the ID \(own.schema.id) is another schema there"
         }
     }
