@@ -3,7 +3,7 @@ internal import RecordFormat
 internal import SchemaFormat
 internal import TextFormats
 
-/// Says who has printed the text of a version, and so how it may differ from the one that producers send.
+/// The registry that has printed the text of a version, which may differ from the one that producers send.
 enum VersionOrigin: Sendable {
     /// dmq, or a registry that prints and writes alike.
     case own

@@ -15,6 +15,7 @@ public struct RegistryComparison {
         self.ask = ask
     }
 
+    /// Makes one request for each version, and three for each subject.
     public func differences() throws -> [RegistryFinding] {
         guard let listed = try ask(["subjects"], "deleted")?.array, let global = try level(of: []) else {
             throw SchemaError.invalidData("that is no schema registry: it lacks /subjects or /config")

@@ -5,6 +5,7 @@ internal import TextFormats
 
 /// Something that an operator has to know before dmq takes over.
 public struct RegistryFinding: Sendable {
+    /// Its name is printed before the text.
     public enum Kind: String, Sendable {
         /// A record of the topic is not served.
         case lost
