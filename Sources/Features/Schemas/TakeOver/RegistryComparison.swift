@@ -15,6 +15,7 @@ public struct RegistryComparison {
         self.ask = ask
     }
 
+    /// Makes one request for each version, and three for each subject.
     public func differences() throws -> [RegistryFinding] {
         guard let listed = try ask(["subjects"], "deleted")?.array, let global = try level(of: []) else {
             throw SchemaError.invalidData("that is no schema registry: it lacks /subjects or /config")
@@ -44,6 +45,16 @@ public struct RegistryComparison {
         return found
     }
 
+    private func isSame(_ source: SchemaSource, as version: SubjectVersion) -> Bool {
+        let (theirs, ours) = (ComparedSchema(submitted: source, state), ComparedSchema(version.schema, state))
+        if theirs.isEquivalent(to: ours) { return true }
+        // Karapace loses escapes in Protobuf's options once more when it reads its own record.
+        guard version.origin == .karapace, source.type == .protobuf, theirs.hasReferences(of: ours) else {
+            return false
+        }
+        return source.text.filter { $0 != "\\" } == ours.source.text.filter { $0 != "\\" }
+    }
+
     private func level(of scope: [String]) throws -> String? {
         try ask(["config"] + scope, nil)?["compatibilityLevel"]?.text
     }
@@ -67,8 +78,7 @@ public struct RegistryComparison {
             guard other["id"]?.int32 == own.schema.id else {
                 return "\(name) has the ID \(other["id"]?.printed ?? "null") there and \(own.schema.id) here"
             }
-            let theirs = ComparedSchema(submitted: try SchemaSource(other), state)
-            return theirs.isEquivalent(to: ComparedSchema(own.schema, state))
+            return isSame(try SchemaSource(other), as: own)
                 ? nil : "\(name) with the ID \(own.schema.id) is another schema there"
         }
     }
