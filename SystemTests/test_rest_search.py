@@ -47,10 +47,14 @@ CONTENTS = [
     b"abcd",
     b"\xca\xfe\x61",
     b"aabaabaaab",
+    b"\0\1\2",
 ]
 FOUND = {
     "Jørgensen": [0, 1, 2],
     '"name": "Jø': [0, 1, 2],
+    'sen","city":"山': [0],
+    'sen",   "url": "http': [1],
+    "0x0102": [11],
     "jørgensen": [],
     "山田 🙂": [0],
     r"\u5c71": [0],
@@ -80,6 +84,15 @@ def test_escaped_text_and_binary_numbers_are_found_in_keys_values_and_headers(sy
     for order in ORDERS:
         for part, prefix in (("key", ""), ("value", ""), ("header", "h=")):
             assert {one: offsets(rest, "t", **order, **{part: prefix + one}) for one in FOUND} == FOUND
+
+
+def test_a_long_that_fits_a_schema_is_a_number_unless_the_topic_uses_the_schema(system: System) -> None:
+    rest = Rest(system.broker().address)
+    key = struct.pack(">bi", 0, register(rest, "avro-key", '"long"')["id"]) + b"\x80\x80\x01"
+    for topic, found in (("avro", []), ("longs", [0])):
+        rest.create_topic(topic)
+        rest.post(f"storage/topics/{topic}/partitions/0", {"keyBase64": text(key)}, 201)
+        assert offsets(rest, topic, key=int.from_bytes(key, "big")) == found
 
 
 def logical(name: str, kind: str, /, **more: object) -> dict[str, object]:

@@ -212,7 +212,7 @@ def check_unedited_parts(user: Writer) -> None:
     headers = [("a", b"\xff\0"), ("a", None), ("a", b""), ("b=\n", b"1\r2\r\n"), (MARKUP, b"\0\0\0\7")]
     user.write("odd", key=key, value=value, headers=headers, partition=2)
     user.begin("odd", "Edit and resend", "partition=2&offset=0")
-    assert texts(user, ".records > tbody > tr > [data-label=Key]") == [f"{LARGEST - 1} Long"]
+    assert texts(user, "[data-label=Key]") == [f"{LARGEST - 1} Long, 0x{key.hex()}"]
     assert "Jørgensen" in texts(user, "[data-label=Value]")[0]
     user.replace("false", "true")
     user.look("resend")
@@ -264,6 +264,16 @@ def check_schema_in_header(user: Writer) -> None:
     assert user.decode(user.read("events", 2)) == order
 
 
+def check_long_that_fits_a_schema(user: Writer) -> None:
+    user.create("longs")
+    number = user.registry.register_schema("unrelated", Schema('"long"', "AVRO")) << 24 | 0x808001
+    user.write("longs", key=struct.pack(">q", number))
+    user.begin("longs")
+    assert user.control("Format of the key", "it.value") == "long"
+    user.sees(f"{number} Long")
+    user.press("Cancel")
+
+
 def check_dead_letter(user: Writer) -> None:
     user.dmq("queue create jobs")
     job = {"id": LARGEST, "note": "wrong", "items": []}
@@ -281,6 +291,20 @@ def check_dead_letter(user: Writer) -> None:
     record = user.read("jobs", 1)
     assert (record.key(), record.headers()) == (b"\xff", [("trace", b"\xfe")])
     assert user.decode(record) == {**job, "note": "right"}
+    user.press("Edit and send back")
+    user.control("Key", "it.value = ''")
+    user.choose("Format of the value", "none")
+    user.press("Remove header 1")
+    user.press("Preview")
+    user.sees("A job needs a key, a value or a header.")
+    user.press("Cancel")
+    # A letter without a copy is not about a record that is younger than itself.
+    origin = {"group": "jobs", "topic": "jobs", "partition": "0", "offset": "0"}
+    headers = {f"__dlq.errors.{name}": text for name, text in origin.items()}
+    user.write(letters, headers=headers, timestamp=user.read("jobs", 0).timestamp()[1] - 1, partition=0)
+    user.begin(letters, "Edit and send back", "partition=0&offset=1")
+    user.sees("cannot be sent again")
+    user.press("Cancel")
 
 
 def check_registry_failure(user: Writer) -> None:
@@ -314,6 +338,7 @@ def main(address: str, dmq: str, folder: str, screenshots: str = "") -> None:
         check_samples(user)
         check_unedited_parts(user)
         check_schema_in_header(user)
+        check_long_that_fits_a_schema(user)
         check_dead_letter(user)
         check_registry_failure(user)
         check_download(user, Path(folder))

@@ -1,3 +1,4 @@
+internal import RecordForm
 internal import RecordFormat
 internal import SchemaFormat
 
@@ -32,8 +33,13 @@ final class PartFilter {
     func matches(_ record: Record) -> Bool {
         guard let bytes = part == .key ? record.key : record.value else { return false }
         if text.isIn(bytes.span.bytes) { return true }
+        // A Long can fit the schema that it seems to name, so JSON alone does not tell that it is none.
+        if text.isIn(binary: bytes.span.bytes) {
+            guard let decoded = decoder?.decode(part, of: record), decoded.isIdentified, decoded.text != nil
+            else { return true }
+        }
         guard let decoder, let json = FramedPayload(part, of: record).flatMap(decoder.text) else {
-            return text.isIn(binary: bytes.span.bytes)
+            return false
         }
         return text.isIn(json.span.bytes)
     }

@@ -5,7 +5,7 @@ internal import SchemaFormat
 /// Comparisons allocate nothing but a buffer that they share.
 final class SearchText {
     private let text: [UInt8]
-    /// The text, also with the other usual spaces around the colons of JSON.
+    /// The text, also with the other usual spaces around the colons and commas of JSON.
     private let spellings: [ByteSearch]
     /// For bytes whose escapes are resolved: the same, and with the text's own escapes resolved.
     private var resolvedSpellings: [ByteSearch]
@@ -44,7 +44,8 @@ final class SearchText {
     /// Whether bytes that are no text contain it as a number, or in hexadecimal.
     func isIn(binary bytes: RawSpan) -> Bool {
         if let binary {
-            return binary.isIn(bytes) && (ReadableBytes.number(bytes) != nil || !Self.isUTF8(bytes))
+            guard binary.isIn(bytes) else { return false }
+            return ReadableBytes.number(bytes) != nil || bytes.position(of: 0) != nil || !Self.isUTF8(bytes)
         }
         guard isNumber, let number = ReadableBytes.number(bytes) else { return false }
         var (start, rest) = (buffer.count, number.magnitude)
@@ -80,22 +81,28 @@ final class SearchText {
     private static let wordLimit = 16
     private static let space = UInt8(ascii: " ")
 
-    /// The text first, then with `"a":1`, `"a": 1` and `"a" : 1` where that is another.
+    /// The text first, then as other producers space it.
     private static func spacings(of text: [UInt8]) -> [[UInt8]] {
-        var pieces: [[UInt8]] = [[]]
-        var rest = text[...]
-        while let byte = rest.popFirst() {
-            pieces[pieces.count - 1].append(byte)
-            guard byte == UInt8(ascii: "\"") else { continue }
-            let behind = rest.drop { $0 == space }
-            guard behind.first == UInt8(ascii: ":") else { continue }
-            rest = behind.dropFirst().drop { $0 == space }
-            pieces.append([])
+        var result = [text]
+        for (colon, comma) in [(":", ","), (": ", ", "), (" : ", ", ")] {
+            var spaced: [UInt8] = []
+            var rest = text[...]
+            while let byte = rest.popFirst() {
+                let behind = byte == space ? rest : rest.drop { $0 == space }
+                if byte == UInt8(ascii: "\""), behind.first == UInt8(ascii: ":") {
+                    spaced.append(byte)
+                    spaced += colon.utf8
+                    rest = behind.dropFirst().drop { $0 == space }
+                } else if byte == UInt8(ascii: ","), behind.first == UInt8(ascii: "\"") {
+                    spaced += comma.utf8
+                    rest = behind
+                } else {
+                    spaced.append(byte)
+                }
+            }
+            if !result.contains(spaced) { result.append(spaced) }
         }
-        let others: [[UInt8]] = [":", ": ", " : "].map { (colon: String) in
-            Array(pieces.joined(separator: colon.utf8))
-        }
-        return [text] + others.filter { $0 != text }
+        return result
     }
 
     private static func isUTF8(_ bytes: RawSpan) -> Bool {

@@ -6,7 +6,7 @@ import { button, data, h, note, show, table } from './elements.js';
 import { copy, download, recordLine } from './export.js';
 import { coloured, unescaped } from './json.js';
 import { recordPath } from './overview.js';
-import { bytesOf, framedValue } from './parts.js';
+import { bytesOf, decodedJSON, framedValue } from './parts.js';
 import { schemaLink } from './schemas.js';
 import { bytes, count, isDate } from './text.js';
 
@@ -16,12 +16,12 @@ const longText = 20000;
 const compactHex = (content) => hexOfBytes(content.subarray(0, 64)) + (content.length > 64 ? '…' : '');
 
 // What the node has decoded by the record's own schema, unless the user has asked for the bytes.
-export const registeredJSON = (record, name, kind) => kind === 'text' || kind === 'hex' ? null : record[`${name}Decoded`]?.json;
+export const registeredJSON = (record, name, kind) => kind === 'text' || kind === 'hex' ? null : decodedJSON(record, name);
 
-// Other bytes of these lengths look like numbers too, so the reading is named.
-function asNumber(content, more = '') {
+// Other bytes of these lengths look like numbers too, so the bytes follow.
+function asNumber(content) {
     const number = numberOfBytes(content);
-    return number && [number, h('span.quiet', ` ${numberType(content)}${more && `, ${more}`}`)];
+    return number && [number, h('span.quiet', ` ${numberType(content)}, ${hexOfBytes(content)}`)];
 }
 
 export function partLine(content, json, kind) {
@@ -44,7 +44,7 @@ function longBlock(text) {
 
 function plainBlock(content) {
     if (content === null) return h('p.quiet', 'null');
-    const number = asNumber(content, compactHex(content));
+    const number = asNumber(content);
     if (number) return h('pre', number);
     return longBlock(content.length <= 16 && textOfBytes(content) === null ? hexOfBytes(content) : plainText(content));
 }
@@ -73,7 +73,7 @@ async function part(record, name, title, { kind, schema }) {
 export function exportButtons(topic, record, partitionCount) {
     const { partition, offset, value, valueBase64, valueDecoded } = record;
     return [
-        valueDecoded?.json && button('Copy JSON', () => copy(valueDecoded.json)),
+        decodedJSON(record, 'value') && button('Copy JSON', () => copy(valueDecoded.json)),
         (value ?? valueBase64) != null && [
             button(value != null ? 'Copy value' : 'Copy as base64', () => copy(value ?? valueBase64)),
             button('Download value', () => download(`${topic}-${partition}-${offset}.bin`, [bytesOf(record, 'value')]))],

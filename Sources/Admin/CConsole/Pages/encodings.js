@@ -7,7 +7,7 @@
 import { api, get } from './api.js';
 import { hexOfBytes, isReadable, numberOfBytes, numberType, textOfBytes } from './bytes.js';
 import { indented } from './decoders.js';
-import { bytesOf, fieldsOfBytes } from './parts.js';
+import { bytesOf, decodedJSON, fieldsOfBytes } from './parts.js';
 import { permissionsOn } from './permissions.js';
 import { formats } from './registration.js';
 
@@ -78,7 +78,7 @@ export async function newestRecords(topic) {
 /* Resolves with { encodings, usual, problem } for the key or value of a record for a topic. `usual` names the encoding
    that the topic's consumers expect, if that is known. `original` is the record that is edited. */
 export async function encodingsFor(topic, part, original, newest) {
-    const isDecoded = (record) => record?.[`${part}Decoded`]?.json != null;
+    const isDecoded = (record) => record && decodedJSON(record, part) != null;
     const model = [original, ...newest].find(isDecoded);
     const subject = `${topic}-${part}`;
     const schemas = {};

@@ -17,6 +17,10 @@ export const storedFields = (record, name) => ({ [name]: record[name], [`${name}
 export const storedRecord = (record) =>
     ({ ...storedFields(record, 'key'), ...storedFields(record, 'value'), headers: record.headers });
 
+// The JSON of a part. A Long can begin like an ID and fit that schema by chance; the node then names no GUID.
+export const decodedJSON = (record, name) =>
+    !record[`${name}Schema`]?.guid && bytesOf(record, name)?.length === 8 ? null : record[`${name}Decoded`]?.json;
+
 export const lastHeader = (record, name) => record.headers.findLast(({ key }) => key === name);
 
 export function framedValue(record) {

@@ -43,9 +43,13 @@ async function queueDestination(group, letter) {
     const path = api`/api/v1/queues/${group}/resend`;
     const origin = letter.headers.filter(({ key }) => key.startsWith(letterPrefix));
     const asLetter = (record) => ({ ...record, headers: [...record.headers, ...origin] });
-    // The node knows the job of a letter that has no copy of it.
-    const { topic, record: original } = await post(`${path}?preview=true`, storedRecord(letter));
+    // The node knows the job of a letter that has no copy of it. The time tells it from a later record at its offset.
+    const { topic, record: original } = await post(`${path}?preview=true`, { ...storedRecord(letter), timestamp: letter.timestamp });
     async function prepare(edited) {
+        // The node would take it for a letter without a copy, and send the unedited job.
+        if (edited.key === null && edited.value === null && edited.headers.length === 0) {
+            throw new Error('A job needs a key, a value or a header.');
+        }
         const { record, partition } = await post(`${path}?preview=true`, asLetter(edited));
         return {
             record,
