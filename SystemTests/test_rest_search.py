@@ -86,13 +86,12 @@ def test_escaped_text_and_binary_numbers_are_found_in_keys_values_and_headers(sy
             assert {one: offsets(rest, "t", **order, **{part: prefix + one}) for one in FOUND} == FOUND
 
 
-def test_a_long_that_fits_a_schema_is_a_number_unless_the_topic_uses_the_schema(system: System) -> None:
+def test_a_long_that_fits_a_schema_by_chance_is_found(system: System) -> None:
     rest = Rest(system.broker().address)
     key = struct.pack(">bi", 0, register(rest, "avro-key", '"long"')["id"]) + b"\x80\x80\x01"
-    for topic, found in (("avro", []), ("longs", [0])):
-        rest.create_topic(topic)
-        rest.post(f"storage/topics/{topic}/partitions/0", {"keyBase64": text(key)}, 201)
-        assert offsets(rest, topic, key=int.from_bytes(key, "big")) == found
+    rest.create_topic("t")
+    rest.post("storage/topics/t/partitions/0", {"keyBase64": text(key)}, 201)
+    assert offsets(rest, "t", key=int.from_bytes(key, "big")) == [0]
 
 
 def logical(name: str, kind: str, /, **more: object) -> dict[str, object]:

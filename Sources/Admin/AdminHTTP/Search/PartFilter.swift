@@ -1,4 +1,3 @@
-internal import RecordForm
 internal import RecordFormat
 internal import SchemaFormat
 
@@ -32,12 +31,8 @@ final class PartFilter {
 
     func matches(_ record: Record) -> Bool {
         guard let bytes = part == .key ? record.key : record.value else { return false }
-        if text.isIn(bytes.span.bytes) { return true }
-        // A Long can fit the schema that it seems to name, so JSON alone does not tell that it is none.
-        if text.isIn(binary: bytes.span.bytes) {
-            guard let decoded = decoder?.decode(part, of: record), decoded.isIdentified, decoded.text != nil
-            else { return true }
-        }
+        // A Long can fit the schema that it seems to name, so it counts even if there is JSON.
+        if text.isIn(bytes.span.bytes) || text.isIn(binary: bytes.span.bytes) { return true }
         guard let decoder, let json = FramedPayload(part, of: record).flatMap(decoder.text) else {
             return false
         }
