@@ -1,6 +1,7 @@
 internal import Base
 public import RecordFormat
 public import SchemaFormat
+internal import Schemas
 internal import TextFormats
 
 /// A record in the form of docs/reference/records.md, from a file or a request. `RecordImporter` completes
@@ -12,9 +13,11 @@ public struct IncomingRecord {
     /// A key or value that needs the registry.
     struct SchemaPart {
         let part: RecordPart
-        let wanted: WantedSchema
+        var wanted: WantedSchema
         /// What to encode; nil if the record has the bytes.
         let json: OrderedJSON?
+
+        var isUnidentified: Bool { wanted.guid == nil && !wanted.isChosen && wanted.original != nil }
     }
 
     /// The key, the value and the headers.
@@ -30,13 +33,14 @@ public struct IncomingRecord {
     var isExamined = false
 
     /// The frequent ones come first. Those that are not read below say where the record was found.
-    private static let names: [String] =
+    private static let names = FormObject.Names(
         [
             "key", "value", "headers", "partition", "offset", "timestamp", "topic", "timestampType",
             "partitionCount",
         ]
-        + PartFields.value.all + PartFields.key.all + ["deliveryCount", "reason", "receipt", "isCut"]
-    private static let headerNames = PartFields.key.ofBytes + PartFields.value.ofBytes
+            + PartFields.value.all + PartFields.key.all + ["deliveryCount", "reason", "receipt", "isCut"])
+    private static let headerNames = FormObject.Names(PartFields.key.ofBytes + PartFields.value.ofBytes)
+    private static let decodedNames = FormObject.Names(["schemaId", "schemaGuid", "json", "error"])
 
     public init(key: [UInt8]?, value: [UInt8]?) { (content.key, content.value) = (key, value) }
 
@@ -59,8 +63,8 @@ public struct IncomingRecord {
                 throw fault
             }
         }
-        if needsValue || isExported, content.value == nil, schemaParts.last?.part != .value,
-            object.fields["value"] == nil
+        if content.value == nil, schemaParts.last?.part != .value, object.written("value") == nil,
+            needsValue || isExported || PartFields.value.all.contains(where: { object[$0] != nil })
         {
             throw RecordFault("it has no value; a tombstone has \"value\":null")
         }
@@ -85,6 +89,14 @@ public struct IncomingRecord {
     private static let shortened = RecordFault(
         "it was shortened by a search; read the whole record from its partition, at its offset")
 
+    /// The ID that a key or value had where it was read.
+    func originalID(of part: RecordPart) -> SchemaID? {
+        if let one = schemaParts.first(where: { $0.part == part }), one.json != nil {
+            return one.wanted.original
+        }
+        return FramedPayload(part, of: content)?.id
+    }
+
     /// Has the key or value, which is the text of a JSON value, encoded.
     public mutating func encode(_ part: RecordPart, with wanted: WantedSchema) throws(RecordFault) {
         guard let text = content[part] else { return }
@@ -101,19 +113,29 @@ public struct IncomingRecord {
     ) throws(RecordFault) {
         let names = part.fields
         let field = try object.choice(among: names.ofContent)
+        if field == nil, object.written(names.json) != nil, object.written(names.text) == nil {
+            throw RecordFault(
+                "\(names.json) is null; write \"null\" to encode that, or \"\(names.text)\":null")
+        }
         let label = object[names.schema]
         var wanted = WantedSchema()
         if let label { wanted = try WantedSchema(label, name: names.schema) }
         let printedID = try Self.id(object, number: names.schemaID, guid: names.schemaGUID)
-        let plain = field == nil || field == names.text ? object.fields[names.text] : nil
+        let plain = field == nil || field == names.text ? object.written(names.text) : nil
         let isDocument = plain?.fields != nil || plain?.array != nil
         // dmq consume --decode prints JSON in place of the bytes, also a string or null.
         let isDecoded = (printedID != nil && object[names.error] == nil) || (isDocument && label != nil)
         if let json = field == names.json ? object[names.json] : isDecoded ? plain : nil {
+            if let hex = label?["hex"]?.text, label?["json"]?.text == json.printed,
+                let bytes = Hexadecimal.bytes(hex)
+            {
+                content[part] = bytes
+                return
+            }
             wanted.original = printedID
             if printedID == nil, let decoded = object[names.decoded] {
                 let inner = try FormObject(
-                    decoded, names.decoded, known: ["schemaId", "schemaGuid", "json", "error"])
+                    decoded, names.decoded, known: Self.decodedNames)
                 wanted.original = try Self.id(inner, number: "schemaId", guid: "schemaGuid")
             }
             guard field == names.json, let text = json.text else {
@@ -132,7 +154,7 @@ public struct IncomingRecord {
         if wanted.guid != nil {
             schemaParts.append(SchemaPart(part: part, wanted: wanted, json: nil))
         } else if wanted.isChosen || (label != nil && !isExported) {
-            throw RecordFault("\(names.schema) is for JSON to encode; put that in \(names.json)")
+            throw names.misplacedJSON
         }
     }
 
