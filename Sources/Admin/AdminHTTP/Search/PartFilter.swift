@@ -31,9 +31,10 @@ final class PartFilter {
 
     func matches(_ record: Record) -> Bool {
         guard let bytes = part == .key ? record.key : record.value else { return false }
-        if text.isIn(bytes.span.bytes) { return true }
+        // A Long can fit the schema that it seems to name, so it counts even if there is JSON.
+        if text.isIn(bytes.span.bytes) || text.isIn(binary: bytes.span.bytes) { return true }
         guard let decoder, let json = FramedPayload(part, of: record).flatMap(decoder.text) else {
-            return text.isIn(binary: bytes.span.bytes)
+            return false
         }
         return text.isIn(json.span.bytes)
     }
