@@ -116,7 +116,7 @@ def test_references_count_by_their_texts_and_not_by_their_versions(source, targe
     target.register("item", ITEM.replace("number", "cents"), "PROTOBUF")
     target.register("other", PROTOBUF, "PROTOBUF", 1)
     assert target.schemas["other"]["guid"] == source.schemas["proto-value"]["guid"]
-    assert "refers to other schemas" in target.run("produce t --from-json", export, 1)
+    assert "refers to other schemas" in target.run("produce early --from-json", export)
     target.register("item", ITEM, "PROTOBUF")
     target.register("t-value", PROTOBUF, "PROTOBUF", 2)
     target.run("produce t --from-json", export)
