@@ -73,7 +73,8 @@ struct QueueDeletion {
         // Workers over REST are no members.
         if parts.inFlightCount == 0 { return nil }
         return
-            "queue \(parts.name) has \(counted(parts.inFlightCount, "job")) in flight; wait, or run dmq queue purge"
+            "queue \(parts.name) has \(counted(parts.inFlightCount, "job")) in flight; "
+            + "wait, or run dmq queue purge"
     }
 
     /// Otherwise a later run would take the topic for the rest of an interrupted one.

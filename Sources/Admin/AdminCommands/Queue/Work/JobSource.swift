@@ -78,8 +78,8 @@ struct JobSource: Sendable {
         }
     }
 
-    /// Reports an outage and its end, until the task is cancelled. The consumer just keeps trying, which looks
-    /// like an empty queue.
+    /// Reports an outage and its end, until the task is cancelled. The consumer just keeps trying, which
+    /// looks like an empty queue.
     func watchCluster() async {
         var wasAway = false
         while (try? await client.pause(milliseconds: Self.probeMilliseconds)) != nil {

@@ -23,9 +23,11 @@ enum WorkCommand {
                 summary: "the time between SIGTERM and SIGKILL when a job is stopped"),
             CommandOption("count", short: "n", .integer(1...Int.max), summary: "end after so many attempts"),
             CommandOption(
-                "exit", short: "e", .flag, summary: "end when all jobs are finished or wait for a later time"),
+                "exit", short: "e", .flag,
+                summary: "end when all jobs are finished or wait for a later time"),
             CommandOption(
-                "until-empty", .flag, summary: "end when all jobs are finished, also retried and delayed ones"
+                "until-empty", .flag,
+                summary: "end when all jobs are finished, also retried and delayed ones"
             ),
             CommandOption("decode", .flag, summary: "give records that have a schema to the command as JSON"),
         ],
