@@ -32,8 +32,10 @@ public enum SharedImports {
         }
     }
 
+    /// Nil if the reference was never kept, or has left the cache.
     public static func find<Parsed: Sendable>(_ key: Key) -> Parsed? { cache.withLock { $0[key] } as? Parsed }
 
+    /// Offers a parsed reference to later schemas.
     public static func keep(_ parsed: some Sendable, for key: Key) {
         cache.withLock { $0.add(parsed, for: key, Footprint(ownByteCount: key.byteCount)) }
     }
