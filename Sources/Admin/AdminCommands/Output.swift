@@ -34,8 +34,7 @@ public final class Output {
         if count > 0 { try StandardStream.output.write(buffer, byteCount: count) }
     }
 
-    /// Writes one JSON object as a line. The optimizer of Swift 6.3.1 crashes in callers that inline this.
-    @inline(never)
+    /// Writes one JSON object as a line.
     public func json(_ body: (inout JSONText) -> Void) throws {
         var json = JSONText()
         json.object(body)

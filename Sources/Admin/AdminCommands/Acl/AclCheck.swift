@@ -96,6 +96,8 @@ struct AclCheck: Sendable {
             allowsEveryoneWithoutEntries: LenientFlag(settingText: value(names[1])).isSet)
     }
 
+    // Inlined into `run`, its closure makes the optimizer of Swift 6.3.1 crash.
+    @inline(never)
     private func write(
         _ isAllowed: Bool, _ reason: String, _ output: Output, _ entry: AccessControlEntry? = nil,
         _ hints: [String] = []
