@@ -34,7 +34,7 @@ public enum RecordWriter: Sendable {
         if self != .restBase64, let text = String(validating: bytes, as: UTF8.self) {
             json.field(name, text)
         } else if self == .commandLine {
-            json.field(name + "Hex", Hexadecimal.text(bytes))
+            json.field(name + "Hex", rawJSON: "\"\(Hexadecimal.text(bytes))\"")
         } else {
             json.field(name + "Base64", Base64.text(bytes))
         }
@@ -59,6 +59,9 @@ public enum RecordWriter: Sendable {
                 if let text { json.field("json", text) }
                 if case .failure(let fault) = content { json.field("error", fault.description) }
             }
+        }
+        if let entry = decoded.identified, decoded.message == nil {
+            return json.field(names.schema, rawJSON: entry.label)
         }
         // A number that only happens to fit a schema must not be encoded anew, unless its JSON is edited.
         let isDoubtful = self == .commandLine && text != nil && decoded.identified == nil

@@ -33,6 +33,8 @@ public final class SchemaCatalog {
         /// Formatting a GUID takes longer than printing a record.
         let guidText: String
         let fingerprint: String
+        /// Both as a JSON object, which an export repeats in each line.
+        let label: String
         let type: SchemaType
         let hasReferences: Bool
         let writability: Result<Void, SchemaError>
@@ -57,6 +59,7 @@ public final class SchemaCatalog {
             }
             let digest = MD5.digest(Array(texts.joined(separator: "\0").utf8))
             fingerprint = Hexadecimal.text(Array(digest.prefix(8)))
+            label = #"{"guid":"\#(guidText)","fingerprint":"\#(fingerprint)"}"#
         }
     }
 

@@ -21,7 +21,10 @@ final class LineImport {
 
     /// A JSON string has no bare carriage return, so that one ends a line too.
     static func lines(ofJSON bytes: [UInt8]) -> [[UInt8]] {
-        guard bytes.contains(0x0D) else { return [bytes] }
+        // A loop without an exit can compare many bytes at once.
+        var distance = UInt8.max
+        for byte in bytes { distance = min(distance, byte ^ 0x0D) }
+        guard distance == 0 else { return [bytes] }
         return bytes.split(separator: 0x0D, omittingEmptySubsequences: false).map { Array($0) }
     }
 

@@ -29,8 +29,9 @@ struct RecordSplitter {
     mutating func next() -> [UInt8]? {
         guard let last = delimiter.last else { return nil }
         var place = max(searched, start + delimiter.count - 1)
-        while place < bytes.count {
-            if bytes[place] == last && (delimiter.count == 1 || endsDelimiter(place)) {
+        while place < bytes.count, let found = bytes[place...].firstIndex(of: last) {
+            place = found
+            if delimiter.count == 1 || endsDelimiter(place) {
                 let record = withoutCarriageReturn(bytes[start..<(place + 1 - delimiter.count)])
                 start = place + 1
                 searched = start
