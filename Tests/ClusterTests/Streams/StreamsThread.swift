@@ -34,7 +34,8 @@ final class StreamsThread: SimulatedClient {
     private var epoch: Int32 = 0
     /// No coordinator may remove the member before this time.
     private var sessionEnd: UInt64 = 0
-    /// Heartbeats on connections that the member has given up. They arrive at the worst moment.
+    /// Reports from before the start of tasks, on connections that the member has given up. They arrive
+    /// during its next revocation.
     private var delayed: [(link: NodeLink, request: StreamsGroupHeartbeatRequest)] = []
 
     init(_ id: Int32, processID: String, _ simulation: ClusterSimulation, _ application: StreamsApplication)
@@ -70,10 +71,6 @@ final class StreamsThread: SimulatedClient {
         // Closing tasks takes some heartbeats.
         if random.chance(1, in: 2) { run(assigned) }
         let reported = application.bug == .releasesEarly ? running.intersection(assigned) : running
-        let isNewReport = !delayed.contains { $0.request == heartbeat(reported) }
-        if epoch > 0, !isEnding, isNewReport, random.chance(1, in: 2) {
-            delayed.append((giveUpLink(to: coordinator), heartbeat(reported)))
-        }
         let sent = simulation.clock.monotonicNanoseconds()
         ask(heartbeat(reported), 0...0, of: coordinator, milliseconds: 1000) { [self] answer in
             guard let body = answer?.body else { return later(20...80, start) }
@@ -124,13 +121,15 @@ final class StreamsThread: SimulatedClient {
         if let active = response.activeTasks, let standby = response.standbyTasks {
             assigned = Tasks(active: tasks(active), standby: tasks(standby))
         }
+        let kept = running.intersection(assigned)
+        if kept != running { deliverDelayed() }
+        if kept != assigned, !isEnding { delayed.append((giveUpLink(to: coordinator), heartbeat(running))) }
         // New tasks start at once: a heartbeat without them would report them as closed.
         run(
             Tasks(
                 active: running.active.union(assigned.active),
                 standby: running.standby.union(assigned.standby)))
         application.check(self)
-        if running != assigned { deliverDelayed() }
     }
 
     private func deliverDelayed() {
