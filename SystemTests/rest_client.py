@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import urllib.request
 from collections.abc import Mapping
 from typing import Any
 
@@ -64,3 +65,15 @@ class Rest:
             "resourceName": name,
         }
         return self.post("acls", entry, 201)
+
+
+def record_type(name: str, **fields: object) -> dict[str, object]:
+    return {"type": "record", "name": name, "fields": [{"name": n, "type": t} for n, t in fields.items()]}
+
+
+def register(rest: Rest, subject: str, schema: object, **fields: object) -> Any:
+    body = json.dumps({"schema": schema if isinstance(schema, str) else json.dumps(schema), **fields})
+    address = f"http://{rest.address}/subjects/{subject}/versions"
+    request = urllib.request.Request(address, body.encode(), rest.headers)
+    with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
+        return json.load(response)

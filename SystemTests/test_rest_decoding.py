@@ -3,7 +3,6 @@
 import base64
 import io
 import json
-import urllib.request
 import uuid
 
 import fastavro
@@ -12,19 +11,13 @@ import pytest
 from clusters import NODES, WITHOUT_BALANCER, Cluster
 from harness import SECURED
 from queue_commands import SMALL
-from rest_client import TIMEOUT_SECONDS, Rest, basic
+from rest_client import Rest, basic, record_type, register
 from scripts.waiting import eventually
 
 PARTITION = "storage/topics/t/partitions/0"
 SEARCH = "storage/topics/t/records"
 ORDERS = ("", "&order=oldest", "&order=newest")
 LARGEST = 2**63 - 1
-
-
-def record_type(name, **fields):
-    return {"type": "record", "name": name, "fields": [{"name": n, "type": t} for n, t in fields.items()]}
-
-
 ORDER = record_type("Order", id="long", note="string")
 
 
@@ -35,14 +28,6 @@ def rest(system):
     client.create_topic("t")
     yield client
     assert broker.stop() == 0
-
-
-def register(rest, subject, schema, **fields):
-    body = json.dumps({"schema": schema if isinstance(schema, str) else json.dumps(schema), **fields})
-    address = f"http://{rest.address}/subjects/{subject}/versions"
-    request = urllib.request.Request(address, body.encode(), rest.headers)
-    with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
-        return json.load(response)
 
 
 def text(data):

@@ -5,9 +5,8 @@ import pytest
 from harness import SECURED
 from queue_commands import Queue
 from record_sites import AVRO, Record, Site
-from rest_client import Rest, basic
+from rest_client import Rest, basic, register
 from scripts.waiting import eventually
-from test_rest_decoding import register
 
 RECORDS = "storage/topics/avro/records"
 SECOND = {"subject": "proto-value", "version": 1, "message": "Second"}

@@ -10,8 +10,7 @@ from urllib.parse import urlencode
 import confluent_kafka
 
 from harness import System
-from rest_client import TIMEOUT_SECONDS, Rest
-from test_rest_decoding import record_type, register
+from rest_client import TIMEOUT_SECONDS, Rest, record_type, register
 
 ORDERS = ({}, {"order": "oldest"}, {"order": "newest"})
 
