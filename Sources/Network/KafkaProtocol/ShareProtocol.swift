@@ -49,8 +49,8 @@ public enum QueueHeader {
 /// The share group with this suffix stores which dead letters of a group were sent back.
 public let redriveGroupSuffix = ".redrive"
 
-/// Whether a share group is a queue, and not the stored progress of a redrive. The name alone decides, because
-/// the queue of such a group may be deleted, hidden from the caller, or on another broker.
+/// Whether a share group is a queue, and not the stored progress of a redrive. The name alone decides,
+/// because the queue of such a group may be deleted, hidden from the caller, or on another broker.
 public func isQueueName(_ group: String) -> Bool { !group.hasSuffix(redriveGroupSuffix) }
 
 /// The records of a share partition by state, which dmq adds to a DescribeShareGroupOffsets response.
