@@ -11,6 +11,7 @@ from harness import SECURED
 from queue_commands import SMALL, Queue
 from queue_jobs import Jobs
 from rest_client import TIMEOUT_SECONDS, basic
+from scripts.streams_members import StreamsMember, counting
 from scripts.waiting import eventually
 
 
@@ -182,3 +183,11 @@ def test_nothing_is_deleted_while_a_coordinator_is_down(system):
     cluster.stop(min(set(cluster.nodes) - needed))
     assert "nothing is deleted" in cluster.dmq("queue", "delete", "jobs", status=1)
     assert "group jobs deleted" in cluster.dmq("queue", "delete", "jobs", "--keep-topics")
+
+
+def test_the_input_of_a_streams_group_stays_before_its_first_commit(site):
+    site.dmq("queue create jobs")
+    site.dmq("config set --group app streams.initial.rebalance.delay.ms=0")
+    eventually(StreamsMember(site.address, counting("jobs")).run)
+    assert kept(site, "jobs") == {"jobs": "group app reads it"}
+    assert topics(site) & {"jobs", "dlq.jobs"} == {"jobs"}
