@@ -22,7 +22,7 @@ public enum Hexadecimal {
         return bytes
     }
 
-    /// Of one digit.
+    /// The value of a hexadecimal digit; nil for any other byte.
     public static func value(_ digit: UInt8) -> UInt8? {
         switch digit {
         case 0x30...0x39: digit - 0x30

@@ -23,7 +23,7 @@ public struct IncomingRecord {
     /// The key, the value and the headers.
     public internal(set) var content = Record(offset: .zero, timestamp: .none)
     public private(set) var partition: Int32?
-    /// Of the topic that it was read from.
+    /// The number of partitions of the topic that the record was exported from.
     public private(set) var partitionCount: Int32?
     public private(set) var timestamp: Timestamp?
     /// Whether it was read from a topic, and not written by hand.

@@ -17,7 +17,7 @@ final class RecordPrinter {
     /// Copies, because a record in place cannot wait for its schema.
     private var waiting: [(record: Record, type: TimestampType, deliveryCount: Int?)] = []
     private var text: [UInt8] = []
-    /// Of the topic that is being printed.
+    /// The number of partitions of the topic that is being printed.
     private var partitionCount: Int?
     private var json = JSONText()
     /// How many more records `--count` allows.

@@ -8,7 +8,7 @@ internal import Settings
 /// The partitions that the lines of an import ask for.
 struct PartitionNeeds {
     private(set) var highest: (partition: Int32, place: InputPlace)?
-    /// Of the exported topic. Older exports do not have it.
+    /// The number of partitions of the exported topic. Older exports do not have it.
     private(set) var declaredCount: Int32?
     /// What the exported records need. A slip in a line that is written by hand must not make a huge topic.
     private(set) var exportedCount: Int32 = 0

@@ -51,7 +51,7 @@ final class BrokerLane: @unchecked Sendable {
     let mover: ReplicaMover
     /// The logs that lack records, unless their repair keeps failing. For any thread.
     let logsBeingFilled = Locked<Set<TopicPartition>>([])
-    /// That of the first lane serves the whole node.
+    /// The topics that other clusters mirror. All lanes use the first lane's table.
     let copyingClusters = CopyingClusters()
     let producerIDs: ProducerIDs
     let handover: Handover
