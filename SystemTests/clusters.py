@@ -1,7 +1,9 @@
 """Clusters of broker processes. Tests that need other settings or commands subclass `Cluster`."""
 
 import json
+import re
 import signal
+import ssl
 import subprocess
 import urllib.error
 import urllib.request
@@ -12,7 +14,7 @@ from typing import Any
 
 import confluent_kafka
 
-from harness import System
+from harness import SECURED_NODES, System, make_certificates, stores
 from rest_client import basic
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -123,6 +125,15 @@ class Cluster:
     def http(self, node: int, path: str, body: object = None) -> tuple[int, Any]:
         return http(self.addresses[node], path, body)
 
+    def metrics_page(self, node: int) -> str:
+        with urllib.request.urlopen(f"http://{self.addresses[node]}/metrics") as page:
+            return str(page.read().decode())
+
+    def total(self, metric: str, *nodes: int) -> float:
+        """The sum of a metric's samples on these nodes, or on all."""
+        pages = "".join(map(self.metrics_page, nodes or self.nodes))
+        return sum(float(value) for value in re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", pages, re.M))
+
     def dmq(self, *words: object, status: int | None = 0) -> str:
         finished = self.system.run(self.system.dmq, *words, "-b", self.bootstrap, seconds=PATIENCE_SECONDS)
         assert status is None or finished.status == status, finished.output
@@ -164,6 +175,39 @@ class Cluster:
         """Slows down the replicas that are not in sync. None lifts the limit."""
         self.dmq("config", "set", "--topic", "events", "follower.replication.throttled.replicas=*")
         self.dmq("config", "set", "--broker", "all", f"follower.replication.throttled.rate={rate or 1 << 40}")
+
+
+class EncryptedCluster(Cluster):
+    """Nodes and clients use TLS, log in, and need permissions."""
+
+    def __init__(self, system: System, settings: Settings, *, starts: bool = True) -> None:
+        folder = system.new_path("certificates")
+        make_certificates(system, folder)
+        self.authority = str(folder / "ca.pem")
+        own = {**SECURED_NODES, **stores(folder), "listener.security.protocol.map": "CLIENTS:SASL_SSL"}
+        super().__init__(system, {**own, **settings}, listener="CLIENTS", starts=starts)
+
+    @property
+    def client_settings(self) -> dict[str, str]:
+        login = {"sasl.mechanism": "PLAIN", "sasl.username": "admin", "sasl.password": "secret"}
+        tls = {"security.protocol": "SASL_SSL", "ssl.ca.location": self.authority}
+        return super().client_settings | login | tls
+
+    def metrics_page(self, node: int) -> str:
+        return self._get(node, "/metrics")
+
+    def is_ready(self, node: int) -> bool:
+        try:
+            self._get(node, "/health/ready")
+        except OSError:
+            return False
+        return True
+
+    def _get(self, node: int, path: str) -> str:
+        request = urllib.request.Request(f"https://{self.addresses[node]}{path}", headers=basic("admin"))
+        context = ssl.create_default_context(cafile=self.authority)
+        with urllib.request.urlopen(request, context=context) as page:
+            return str(page.read().decode())
 
 
 class Quorum(Cluster):

@@ -2,12 +2,14 @@
 
 import http.server
 import os
+import re
 import subprocess
 import threading
 import time
 import urllib.parse
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 from xml.sax.saxutils import escape
 
 from harness import ROOT, System
@@ -44,8 +46,9 @@ def install(tool: str, name: str) -> str:
 class S3Server:
     """moto or MinIO, with an empty bucket."""
 
-    def __init__(self, system: System, kind: str, port: int) -> None:
+    def __init__(self, system: System, kind: str, port: int, data: Path | None = None) -> None:
         self.url = f"http://127.0.0.1:{port}"
+        self.data = data or system.new_path(kind)
         command: list[object]
         if kind == "moto":
             install("python-environment", "s3")
@@ -61,14 +64,23 @@ class S3Server:
         else:
             command = ["env", "MINIO_UPDATE=off", "MINIO_BROWSER=off", f"MINIO_ROOT_USER={KEY_ID}"]
             command += [f"MINIO_ROOT_PASSWORD={SECRET}", install("conda-program", "minio"), "server"]
-            command += ["--address", f"127.0.0.1:{port}", system.new_path("minio")]
+            command += ["--address", f"127.0.0.1:{port}", self.data]
         self.process, _ = system.start(kind, *command)
         eventually(self._create_bucket)
 
+    def keys(self, prefix: str = "") -> list[str]:
+        page = self._request("GET").stdout
+        assert "<IsTruncated>false" in page, page[:500]
+        return [key for key in re.findall("<Key>(.*?)</Key>", page) if key.startswith(prefix)]
+
     def _create_bucket(self) -> bool:
         assert self.process.poll() is None, "the S3 server has ended"
+        return self._request("PUT").returncode == 0
+
+    def _request(self, method: str) -> subprocess.CompletedProcess[str]:
         signature = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}"]
-        return subprocess.call(["curl", "-sfo", os.devnull, "-XPUT", *signature, f"{self.url}/{BUCKET}"]) == 0
+        command = ["curl", "-sf", f"-X{method}", *signature, f"{self.url}/{BUCKET}"]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
 @dataclass

@@ -1,17 +1,12 @@
 """Replication streams and tails in memory, with real processes and librdkafka."""
 
-import re
-import ssl
 import time
-import urllib.request
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import NODES, WITHOUT_BALANCER, Cluster
-from harness import SECURED_NODES, make_certificates, stores
-from rest_client import basic
+from clusters import NODES, WITHOUT_BALANCER, Cluster, EncryptedCluster
 from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
 
 PARTITIONS = 12
@@ -26,42 +21,9 @@ class UnevenCluster(Cluster):
     def settings_of(self, node):
         return {**super().settings_of(node), **WITHOUT_BALANCER, "dmq.lanes": {1: 1, 2: 2, 3: 8}[node]}
 
-    def get(self, node, path):
-        with urllib.request.urlopen(f"http://{self.addresses[node]}{path}") as response:
-            return response.read().decode()
 
-    def total(self, metric):
-        pages = "".join(self.get(node, "/metrics") for node in self.nodes)
-        return sum(float(value) for value in re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", pages, re.M))
-
-
-class SecuredCluster(UnevenCluster):
-    def __init__(self, system):
-        folder = system.new_path("certificates")
-        make_certificates(system, folder)
-        self.authority = str(folder / "ca.pem")
-        own = {"listener.security.protocol.map": "CLIENTS:SASL_SSL", "connections.max.reauth.ms": 4000}
-        super().__init__(system, SECURED_NODES | stores(folder) | own, listener="CLIENTS")
-
-    @property
-    def client_settings(self):
-        login = {"sasl.mechanism": "PLAIN", "sasl.username": "admin", "sasl.password": "secret"}
-        tls = {"security.protocol": "SASL_SSL", "ssl.ca.location": self.authority}
-        return super().client_settings | login | tls
-
-    def get(self, node, path):
-        request = urllib.request.Request(f"https://{self.addresses[node]}{path}", headers=basic("admin"))
-        with urllib.request.urlopen(
-            request, context=ssl.create_default_context(cafile=self.authority)
-        ) as page:
-            return page.read().decode()
-
-    def is_ready(self, node):
-        try:
-            self.get(node, "/health/ready")
-        except OSError:
-            return False
-        return True
+class SecuredCluster(UnevenCluster, EncryptedCluster):
+    pass
 
 
 class Traffic:
@@ -167,7 +129,7 @@ def test_heavy_streams_leave_the_shared_connection(system):
 
 
 def test_streams_log_in_again_while_they_carry_records(system):
-    cluster = SecuredCluster(system)
+    cluster = SecuredCluster(system, {"connections.max.reauth.ms": 4000})
     traffic = Traffic(cluster)
     stream_all(cluster, traffic)
     end = time.monotonic() + 5

@@ -44,6 +44,7 @@ public final class Scenario {
                 case "admin" -> Administration.run();
                 case "exchange" -> Access.exchange();
                 case "permissions" -> Access.permissions();
+                case "load" -> Load.run(arguments[2]);
                 default -> throw new IllegalArgumentException("no scenario " + arguments[1]);
             }
         } catch (Throwable error) {
