@@ -1,7 +1,7 @@
 """Checks of replication through the bucket that run on loopback with a mock, and in namespaces with MinIO."""
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 
 from delayed_store import DelayedStore, Fault
 from racks import FAILURES, OBJECTS, SUSPENDED, THROUGH_BUCKET, URL, RackCluster
@@ -15,9 +15,10 @@ SHORT_RETENTION = {
 }
 
 
-def survive_faults(cluster: RackCluster, store: DelayedStore, faults: Iterable[Fault], rate: int) -> None:
-    def survive(fault: Fault) -> None:
-        print(f"the bucket {fault.value}")
+def survive(cluster: RackCluster, store: DelayedStore, fault: Fault, rate: int) -> None:
+    cluster.create("events", THROUGH_BUCKET)
+    with cluster.writer("events", rate) as writer:
+        cluster.wait_for_downloads()
         failures = cluster.total(FAILURES)
         store.fault = fault
         wait_for("a failure", lambda: cluster.total(FAILURES) > failures)
@@ -27,12 +28,6 @@ def survive_faults(cluster: RackCluster, store: DelayedStore, faults: Iterable[F
         wait_for("the bucket's return", lambda: cluster.total(SUSPENDED) == 0)
         cluster.wait_for_downloads()
         wait_for("the end of the warning", lambda: WARNING not in cluster.health())
-
-    cluster.create("events", THROUGH_BUCKET)
-    with cluster.writer("events", rate) as writer:
-        cluster.wait_for_downloads()
-        for fault in faults:
-            survive(fault)
     cluster.expect_records(writer)
     cluster.expect_no_shrink()
     cluster.stop_and_compare("events")

@@ -3,11 +3,11 @@
 import pytest
 from confluent_kafka import Producer
 
-from bucket_scenarios import SHORT_RETENTION, clean_up, expect_no_upload, survive_faults
+from bucket_scenarios import SHORT_RETENTION, clean_up, expect_no_upload, survive
 from clusters import NODES, EncryptedCluster
 from damaged_logs import segments
 from delayed_store import DelayedStore, Fault
-from racks import DOWNLOADED, SUSPENDED, SWITCH, THROUGH_BUCKET, RackCluster, bucket_settings
+from racks import DOWNLOADED, OBJECTS, SUSPENDED, SWITCH, THROUGH_BUCKET, RackCluster, bucket_settings
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from share_groups import Queue
 
@@ -28,7 +28,7 @@ def settings(store):
     return {**bucket_settings(store), **QUICK_STOP, "dmq.lanes": 2, "dmq.replica.bucket.interval.ms": 50}
 
 
-def test_a_topic_switches_under_load_and_idle_brokers_upload_nothing(system, store, settings):
+def test_a_topic_switches_under_load_and_idle_brokers_upload_nothing(system, mock_store, store, settings):
     def writes_without_uploads():
         count = len(store.uploads)
         for _ in range(10):
@@ -41,7 +41,7 @@ def test_a_topic_switches_under_load_and_idle_brokers_upload_nothing(system, sto
     store.delay_seconds = 0.1
     with cluster.writer("events") as writer:
         wait_for("direct replication", writes_without_uploads)
-        assert cluster.total(DOWNLOADED) == 0
+        assert not mock_store.keys(OBJECTS)
         for is_on in [True, False, True]:
             cluster.dmq("config", "set", "--topic", "events", f"{SWITCH}={str(is_on).lower()}")
             if is_on:
@@ -57,7 +57,7 @@ def test_a_topic_switches_under_load_and_idle_brokers_upload_nothing(system, sto
 
 @pytest.mark.parametrize("fault", Fault, ids=lambda fault: fault.name.lower())
 def test_a_faulty_bucket_costs_no_record_and_no_replica(system, store, settings, fault):
-    survive_faults(RackCluster(system, settings), store, [fault], rate=200)
+    survive(RackCluster(system, settings), store, fault, rate=200)
 
 
 def test_objects_are_removed_also_of_a_killed_broker_and_no_others(system, mock_store, store):
@@ -128,6 +128,8 @@ def test_transactions_a_queue_and_compaction_work_with_tls_and_logins(system, se
     cluster.stop_and_compare("jobs")
 
 
+# A stall would cause an election, which may lose records with acks=1.
+@pytest.mark.alone
 def test_a_rolling_restart_loses_nothing_with_acks_1_or_all(system, store, settings):
     cluster = RackCluster(system, settings | {"controlled.shutdown.enable": "true"})
     # A leader that stops has then acknowledged records that no follower has.
@@ -140,6 +142,7 @@ def test_a_rolling_restart_loses_nothing_with_acks_1_or_all(system, store, setti
         cluster.writer("one", settings=quick | {"acks": 1, "enable.idempotence": False}) as hasty,
     ):
         cluster.wait_for_downloads()
+        cluster.settings |= QUICK_STOP
         for node in NODES:
             assert cluster.stop(node) == [0]
             cluster.start(node)

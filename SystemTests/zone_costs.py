@@ -89,7 +89,7 @@ class Benchmark:
     def traffic(self) -> None:
         def measure(cluster: RackCluster, config: TopicConfig) -> Figures:
             found = measure_traffic(cluster, TOPIC, {**LEADERS_IN_FIRST_RACK, **config}, self.options.seconds)
-            return {"by the interfaces": found.by_interfaces, "by dmq's metrics": found.by_brokers}
+            return {"by the interfaces": found.by_interfaces, "by dmq's metrics": found.by_metrics}
 
         self.compare_ways("bytes between racks per produced byte", measure, rounds=1)
 

@@ -3,13 +3,15 @@ behind a delay of 100 ms. Each gate prints what it has measured."""
 
 import argparse
 import contextlib
+import json
 import re
+import subprocess
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from bucket_scenarios import SHORT_RETENTION, clean_up, expect_no_upload, survive_faults
+from bucket_scenarios import SHORT_RETENTION, clean_up, expect_no_upload, survive
 from clusters import NODES
 from delayed_store import Fault
 from racks import (
@@ -35,15 +37,19 @@ class Traffic:
     """Bytes between racks for each byte of the produced values."""
 
     by_interfaces: float
-    by_brokers: float
+    by_metrics: float
+    by_command: float
 
 
 def measure_traffic(cluster: RackCluster, topic: str, config: Mapping[str, str], seconds: float) -> Traffic:
     """A producer in the first rack writes 5 MB/s to a new topic, and a consumer in each rack reads them."""
 
-    def counters() -> tuple[float, float]:
+    def counters() -> tuple[float, float, float]:
         reported = cluster.total('dmq_traffic_bytes_total{[^}]*route="other_rack"[^}]*}')
-        return cluster.bytes_between_racks(), reported
+        words = ["cluster", "traffic", "--json", "--since-start", "-b", cluster.bootstrap]
+        answer = json.loads(subprocess.check_output([cluster.system.dmq, *words]))
+        shown = sum(answer[kind]["crossRack"]["bytes"] for kind in ["producing", "replication", "consuming"])
+        return cluster.bytes_between_racks(), reported, shown
 
     cluster.create(topic, config, partitions=6)
     before = counters()
@@ -70,7 +76,9 @@ def traffic(region: Region) -> None:
     print(*found.items(), f"the bucket leaves {share:.2%} of the bytes between racks", sep="\n")
     assert 2 <= found["direct"].by_interfaces < 2.3, "the counters must show two copies and little else"
     assert share <= 0.05
-    assert all(abs(one.by_interfaces - one.by_brokers) <= 0.1 for one in found.values())
+    for one in found.values():
+        assert abs(one.by_interfaces - one.by_metrics) <= 0.1
+        assert abs(one.by_interfaces - one.by_command) <= 0.1
 
 
 def uploads(region: Region) -> None:
@@ -96,7 +104,9 @@ def uploads(region: Region) -> None:
 
 
 def faults(region: Region) -> None:
-    survive_faults(region.cluster(), region.store, Fault, rate=2000)
+    for fault in Fault:
+        print(f"the bucket {fault.value}")
+        survive(region.cluster(), region.store, fault, rate=2000)
 
 
 def slowness(region: Region) -> None:
