@@ -103,6 +103,7 @@ class Benchmark:
             client = {**cluster.client_settings, "enable.idempotence": False}
             loads = {
                 "": (client, TOPIC, self.options.rate),
+                "idempotent, ": ({**client, **IDEMPOTENT}, TOPIC, 200),
                 "a direct topic beside it, ": ({**client, "linger.ms": 0}, "other", 200),
             }
             with ProcessPoolExecutor(len(loads), multiprocessing.get_context("spawn")) as pool:
