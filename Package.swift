@@ -115,7 +115,7 @@ let layers: [[Target]] = [
         library("Names"),
         library("TextFormats", ["Base", "Names"]),
         library("SystemIO", ["Base", optional("CLiburing"), "CLinux", "COpenSSL", "CShims"]),
-        library("Settings", ["Base", "TextFormats"]),
+        library("Settings", ["Base", "TextFormats", "SystemIO"]),
         library("CommandLineKit", ["Base", "TextFormats"]),
         library("WebClient", ["CCurl"]),
         library("SchemaFormat", ["Base", "Names", "TextFormats"]),

@@ -57,7 +57,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "Names", "TextFormats", "SchemaFormat", "AvroFormat", "ProtobufFormat",
             "JSONSchemaFormat", "RecordFormat", "Security",
         ]),
-    ModuleRule("Settings", level: 2, ["Base", "TextFormats"]),
+    ModuleRule("Settings", level: 2, ["Base", "TextFormats", "SystemIO"]),
     ModuleRule(
         "LogStorage", level: 2, ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],
         system: ["Synchronization"]),

@@ -86,9 +86,10 @@ extension ReplicaFetcher {
     }
 
     /// Appends records that the leader has pushed.
+    /// - Parameter isRelayed: they came through the bucket.
     func append(
         _ records: BufferSlice, to replica: FollowerReplica, highWatermark: Offset, logStart: Offset,
-        _ now: Duration
+        isRelayed: Bool = false, _ now: Duration
     ) {
         change(replica, now) { () throws(LogError) in
             countThrottled(records.byteCount, of: replica, now)

@@ -59,6 +59,7 @@ public struct SettingDescriptor: Sendable {
     /// Whether the value is a secret, which reports and messages must not show.
     public var isSensitive: Bool { type == .password }
     private let isOfType: @Sendable (String) -> Bool
+    private let mistake: @Sendable (String) -> String?
 
     init<Value: SettingValue>(
         _ name: String, scope: SettingScope, of type: Value.Type, default defaultText: String?,
@@ -76,6 +77,7 @@ public struct SettingDescriptor: Sendable {
         self.synonyms = synonyms
         self.meaning = meaning
         isOfType = { Value(settingText: $0) != nil }
+        mistake = { Value.mistake(in: $0) }
     }
 
     private init(_ other: SettingDescriptor, name: String, updateMode: UpdateMode?) {
@@ -90,6 +92,7 @@ public struct SettingDescriptor: Sendable {
         synonyms = [SettingSynonym(name)]
         meaning = other.meaning
         isOfType = other.isOfType
+        mistake = other.mistake
     }
 
     /// Returns a copy with another name and no default, for the per-listener form of a setting.
@@ -141,6 +144,7 @@ public struct SettingDescriptor: Sendable {
     /// - Parameter number: the numeric value of `text`, if it has one.
     private func refusal(of text: String, number: Int64?) -> SettingError {
         var expected = limits
+        if let found = mistake(text) { expected += "; \(found)" }
         if let number, countsSomething {
             let range = range
             if number > range.upperBound, !limits.contains("... \(range.upperBound)") {

@@ -9,10 +9,13 @@ public protocol SettingValue: Sendable, Equatable {
     init?(settingText: String)
     /// The value as it is stored and shown; nil for `absent`.
     var settingText: String? { get }
+    /// What is wrong with an invalid text, for types whose `form` does not make that obvious.
+    static func mistake(in text: String) -> String?
 }
 
 extension SettingValue {
     public static var absent: Self? { nil }
+    public static func mistake(in text: String) -> String? { nil }
 }
 
 extension Bool: SettingValue {

@@ -98,6 +98,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case balance = 201
     case reportLoad = 202
     case replicaStream = 203
+    case describeTraffic = 204
     case commitRemoteLog = 230
     case manageMirror = 240
     case updateMirror = 241
@@ -318,7 +319,7 @@ extension APIKey {
         "Balance",  // 201 Balance
         "ReportLoad",  // 202 ReportLoad
         "ReplicaStream",  // 203 ReplicaStream
-        "",  // 204
+        "DescribeTraffic",  // 204 DescribeTraffic
         "",  // 205
         "",  // 206
         "",  // 207
@@ -579,7 +580,7 @@ extension APIKey {
         0...0,  // 201 Balance
         0...0,  // 202 ReportLoad
         0...0,  // 203 ReplicaStream
-        0...0,  // 204
+        0...0,  // 204 DescribeTraffic
         0...0,  // 205
         0...0,  // 206
         0...0,  // 207
@@ -840,7 +841,7 @@ extension APIKey {
         0,  // 201 Balance
         0,  // 202 ReportLoad
         0,  // 203 ReplicaStream
-        Int16.max,  // 204
+        0,  // 204 DescribeTraffic
         Int16.max,  // 205
         Int16.max,  // 206
         Int16.max,  // 207

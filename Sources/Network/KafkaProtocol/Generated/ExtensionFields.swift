@@ -71,6 +71,22 @@ public enum BrokerStandingField {
     }
 }
 
+/// In `APIVersionsRequest`: The rack of the client, for the traffic of its connection: Produce and
+/// ShareFetch have no field for it.
+public enum ClientRackField {
+    public static let tag: UInt32 = 10060
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `OffsetFetchResponse.OffsetFetchResponsePartitions`: When the offset was committed, in milliseconds
 /// since 1970, if the request asked for it.
 public enum CommitTimeField {
@@ -725,6 +741,22 @@ public enum QueueProblemField {
 /// In `ListGroupsRequest`: Asks for the problems of share groups.
 public enum QueueProblemQuestionField {
     public static let tag: UInt32 = 10029
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `FeatureLevelRecord`: With `metadata.version`: consumers of this cluster read in their rack unless
+/// `replica.selector.class` is set.
+public enum RackReadsField {
+    public static let tag: UInt32 = 10061
 
     /// The field, for `unknownTaggedFields`. Its value has no bytes.
     public static func make() -> UnknownTaggedField {

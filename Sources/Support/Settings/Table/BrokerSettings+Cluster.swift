@@ -132,10 +132,15 @@ extension BrokerSettings {
         "num.replica.fetchers", default: 1, .integers(1...1024),
         meaning: "no effect; in Kafka, the number of threads that fetch from one leader")
     public static let replicaSelector = BrokerSetting<String?>(
-        "replica.selector.class", default: nil,
+        "replica.selector.class", default: nil, .any, .none, .clusterWide,
         meaning: "the replica from which consumers read: with"
             + " `org.apache.kafka.common.replica.RackAwareReplicaSelector` an in-sync replica in"
-            + " their `client.rack`, otherwise the leader")
+            + " their rack, with `org.apache.kafka.common.replica.LeaderSelector` the leader; if it is not"
+            + " set, new clusters use the first, and those from Kafka or earlier releases the second")
+    public static let clientRacks = BrokerSetting<ClientRackTable>(
+        "dmq.client.racks", default: ClientRackTable(), .any, .none, .clusterWide,
+        meaning: "the racks of clients that name none, by their address, as in"
+            + " `10.0.0.0/20=a,10.0.16.0/20=b,fd00:c::/64=c`; the longest prefix applies")
     public static let highWatermarkCheckpointMilliseconds = BrokerSetting<Int64>(
         "replica.high.watermark.checkpoint.interval.ms", default: 60_000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between checkpoints of the high watermarks; the shortest of the"
@@ -175,7 +180,8 @@ extension BrokerSettings {
             replicaStreamSharedLanes.descriptor,
             replicaFetchBackoffMilliseconds.descriptor,
             replicaSocketMilliseconds.descriptor, replicaFetchers.descriptor,
-            replicaSelector.descriptor, highWatermarkCheckpointMilliseconds.descriptor,
+            replicaSelector.descriptor, clientRacks.descriptor,
+            highWatermarkCheckpointMilliseconds.descriptor,
             autoLeaderRebalance.descriptor,
             leaderImbalanceSeconds.descriptor, leaderImbalancePercentage.descriptor,
             isolationFile.descriptor,

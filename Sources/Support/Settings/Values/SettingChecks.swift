@@ -49,6 +49,12 @@ extension SettingValues {
                     "\(entry.key) is changed for one listener of one broker;"
                         + " set listener.name.NAME.\(entry.key)")
             }
+            // A file may come from Kafka with a class of the user's own, but here it is a typing error.
+            if entry.key == BrokerSettings.replicaSelector.name, let name = entry.value,
+                ReplicaSelector(className: trimmed(name)) == nil
+            {
+                throw .invalid(name: entry.key, value: name, expected: ReplicaSelector.form)
+            }
             if descriptor.updateMode == .readOnly { throw .readOnly(name: entry.key) }
             if descriptor.updateMode == .perBroker && target == .allBrokers {
                 throw .perBrokerOnly(name: entry.key)

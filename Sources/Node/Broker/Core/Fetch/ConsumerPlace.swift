@@ -1,6 +1,7 @@
 internal import ClusterMetadata
 internal import RecordFormat
 internal import Replication
+internal import Settings
 
 /// Where a consumer is whose replicas are chosen by rack.
 struct ConsumerPlace: Sendable {

@@ -1,27 +1,9 @@
 internal import ClusterMetadata
 internal import RecordFormat
 internal import Replication
+internal import Settings
 
-/// Chooses the replica that a consumer reads from (`replica.selector.class`, KIP-392).
-enum ReplicaSelector: Sendable {
-    /// Consumers read from the leader.
-    case leader
-    /// Consumers that name their rack read from an in-sync replica there, if there is one.
-    case rackAware
-
-    /// The names of Kafka's classes that do the same.
-    private static let classNames: [String: ReplicaSelector] = [
-        "": .leader,
-        "org.apache.kafka.common.replica.LeaderSelector": .leader,
-        "org.apache.kafka.common.replica.RackAwareReplicaSelector": .rackAware,
-    ]
-
-    /// Nil for a class that dmq does not have.
-    init?(className: String?) {
-        guard let known = Self.classNames[className ?? ""] else { return nil }
-        self = known
-    }
-
+extension ReplicaSelector {
     /// The in-sync follower in `rack` that has the most records, and of several such the one that got them
     /// last. As in Kafka, a follower has to have the consumer's next record, or to be about to get it.
     /// - Parameters:
