@@ -69,7 +69,7 @@ extension APITable {
         .allocateProducerIDs: .cluster(.clusterAction), .alterPartition: .cluster(.clusterAction),
         .commitRemoteLog: .cluster(.clusterAction), .replicaStream: .cluster(.clusterAction),
         .scrub: .cluster(.clusterAction).or(.cluster(.describe)), .readReplica: .cluster(.clusterAction),
-        .setAside: .cluster(.describe),
+        .setAside: .cluster(.describe), .describeTraffic: .cluster(.describe),
         .schemaRegistry: .topic(.describe), .readSchemas: .cluster(.clusterAction),
         .assignReplicasToDirs: .cluster(.clusterAction), .envelope: .cluster(.clusterAction),
         .getTelemetrySubscriptions: .everyone, .pushTelemetry: .everyone, .coordinate: .cluster(.describe),

@@ -55,6 +55,9 @@ public struct MetadataImage: Equatable, Sendable {
     public private(set) var balancer = BalancerImage()
     /// The level of each enabled feature, including `metadata.version`.
     public private(set) var features: [String: Int16] = [:]
+    /// Whether consumers read in their rack unless `replica.selector.class` is set. Only the first record of
+    /// a cluster says so, which leaves upgraded clusters as they were.
+    public private(set) var hasRackReads = false
     /// The first producer ID that has not been allocated to any broker.
     public private(set) var nextProducerID = ProducerID(0)
     private(set) var controllers: [Int32: RegisterControllerRecord] = [:]
@@ -192,6 +195,7 @@ public struct MetadataImage: Equatable, Sendable {
             throw .unsupportedMetadataVersion(record.featureLevel)
         }
         features[record.name] = record.featureLevel == 0 ? nil : record.featureLevel
+        if RackReadsField.isPresent(in: record.unknownTaggedFields) { hasRackReads = true }
         delta.changedFeatures.insert(record.name)
     }
 
@@ -221,7 +225,7 @@ public struct MetadataImage: Equatable, Sendable {
                 < ($1.key == MetadataVersion.featureName ? "" : $1.key)
         }
         for (name, level) in names {
-            records.append(.featureLevel(FeatureLevelRecord(name: name, featureLevel: level)))
+            records.append(.feature(name, level: level, hasRackReads: hasRackReads))
         }
         records += brokers.sorted.map { .registerBroker($0.record(version)) }
         records += controllers.values.sorted { $0.controllerID < $1.controllerID }

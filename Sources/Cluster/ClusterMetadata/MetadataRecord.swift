@@ -128,3 +128,14 @@ extension MetadataRecord {
         }
     }
 }
+
+extension MetadataRecord {
+    /// Sets the level of a feature. The record of `metadata.version` carries `MetadataImage.hasRackReads`.
+    public static func feature(_ name: String, level: Int16, hasRackReads: Bool) -> MetadataRecord {
+        var record = FeatureLevelRecord(name: name, featureLevel: level)
+        if hasRackReads, name == MetadataVersion.featureName {
+            record.unknownTaggedFields = [RackReadsField.make()]
+        }
+        return .featureLevel(record)
+    }
+}

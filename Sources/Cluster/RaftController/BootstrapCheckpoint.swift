@@ -58,11 +58,11 @@ public enum BootstrapCheckpoint {
 
     /// The records that set feature levels. metadata.version comes first, because Kafka needs it to parse the
     /// other records.
-    static func records(_ levels: [String: Int16]) -> [MetadataRecord] {
+    static func records(_ levels: [String: Int16], hasRackReads: Bool = false) -> [MetadataRecord] {
         let version = MetadataVersion.featureName
         let names = [version] + levels.keys.filter { $0 != version }.sorted()
         return names.compactMap { name in
-            levels[name].map { .featureLevel(FeatureLevelRecord(name: name, featureLevel: $0)) }
+            levels[name].map { .feature(name, level: $0, hasRackReads: hasRackReads) }
         }
     }
 }
@@ -102,7 +102,7 @@ extension Controller {
         let levels =
             configuration.initialFeatures?.levels
             ?? (formatted.features.isEmpty ? InitialFeatures.kafka42.levels : formatted.features)
-        let features = BootstrapCheckpoint.records(levels)
+        let features = BootstrapCheckpoint.records(levels, hasRackReads: true)
         return features + ClusterMinimum.records(following: features, image, policy)
             + formatted.credentials.records
     }

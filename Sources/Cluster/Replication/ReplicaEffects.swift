@@ -23,6 +23,7 @@ final class ReplicaContext {
     var mayThrottle = false
     var hasBalancerCopies = false
     var copiedByteCount = 0
+    var countReceived: ReplicaManager.ReceivedRecordsCounter?
     var settings = ReplicationSettings()
     /// Of registered brokers that are neither fenced nor in controlled shutdown, by node ID.
     var brokerEpochs: [Int32: Int64] = [:]

@@ -12,6 +12,10 @@ extension ReplicaFetcher {
         _ now: Duration
     ) {
         let log = replica.log
+        // Also records that are dropped below have crossed the network.
+        if case .records(let records?) = fetched.result {
+            context.countReceived?(records.byteCount, replica.topicNumber, leader, false)
+        }
         // Half of the answers bring only a high watermark, which changes nothing that the leader has to know.
         if !fetched.isWithoutRecords || fetched.logStartOffset > log.logStartOffset { note(replica) }
         guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.topicID == replica.topicID,
@@ -91,6 +95,7 @@ extension ReplicaFetcher {
         _ records: BufferSlice, to replica: FollowerReplica, highWatermark: Offset, logStart: Offset,
         isRelayed: Bool = false, _ now: Duration
     ) {
+        context.countReceived?(records.byteCount, replica.topicNumber, leader, isRelayed)
         change(replica, now) { () throws(LogError) in
             countThrottled(records.byteCount, of: replica, now)
             try replica.append(records, highWatermark: highWatermark, logStart: logStart)

@@ -68,6 +68,16 @@ public final class ReplicaManager {
     /// The bytes that the balancer's copies have fetched since the last call.
     public func takeCopiedByteCount() -> Int { exchange(&context.copiedByteCount, with: 0) }
 
+    /// Gets the size of records from a leader, and whether they came through the bucket.
+    public typealias ReceivedRecordsCounter = (
+        _ byteCount: Int, _ topicNumber: Int, _ leader: Int32, _ isRelayed: Bool
+    ) -> Void
+
+    /// Has followers call `counter` for the records that they fetch or are sent.
+    public func countReceivedRecords(with counter: @escaping ReceivedRecordsCounter) {
+        context.countReceived = counter
+    }
+
     public var inSyncChanges: InSyncChanges { context.inSyncChanges }
 
     public var lostRecords: LostRecords { context.lostRecords }

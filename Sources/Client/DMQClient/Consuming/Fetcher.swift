@@ -286,7 +286,10 @@ final class Fetcher: ClientMember, @unchecked Sendable {
                 else { continue }
                 if data.errorCode == .none {
                     let isCommitted = configuration.isolation == .readCommitted
-                    assigned[partition]?.end = isCommitted ? data.lastStableOffset : data.highWatermark
+                    let end = isCommitted ? data.lastStableOffset : data.highWatermark
+                    // A follower hears of commits later. Backups would take its end for a truncated log.
+                    let isFollower = state.closest?.node == node
+                    assigned[partition]?.end = isFollower ? max(end, state.end ?? end) : end
                 }
                 if data.preferredReadReplica >= 0 || data.errorCode != .none && state.closest?.node == node {
                     // The leader names a closer replica. One that refuses sends the consumer back to the

@@ -139,7 +139,7 @@ final class NodeAssembly: @unchecked Sendable {
                 platform.resolver, seed: SystemRandom.seed())
             let core = LaneCore(
                 configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
-                peers: peers, topicNumbers: lanes.topicNumbers,
+                peers: peers, topicNumbers: lanes.topicNumbers, rackNumbers: lanes.rackNumbers,
                 coldReader: platform.coldReader ?? .on(platform.workers), logger: logger)
             let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
             try broker.attach()

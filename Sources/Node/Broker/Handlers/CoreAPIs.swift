@@ -8,5 +8,5 @@ extension APITable {
         + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served
         + QuorumHandler.served + QuorumMemberHandlers.served + MembershipHandlers.served
         + ControllerRegistrationHandlers.served + EnvelopeHandler.served + DelegationTokenHandlers.served
-        + CredentialHandlers.served + AccessControlHandlers.served
+        + CredentialHandlers.served + AccessControlHandlers.served + TrafficHandler.served
 }

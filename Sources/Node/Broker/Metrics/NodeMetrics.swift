@@ -16,6 +16,8 @@ public struct NodeMetrics: Sendable {
     let lanes: [LaneSample]
     /// By `TopicNumbers`.
     let topics: [String?]
+    /// By `RackNumber.index`.
+    let racks: [String?]
     let tls: NodeTLS
     let memory: MemoryUse
     let nodeID: Int32
@@ -34,6 +36,7 @@ public struct NodeMetrics: Sendable {
         services = node.serviceTypes.compactMap { $0.metrics(of: node) }
         self.lanes = lanes
         topics = node.topicNumbers.names
+        racks = node.first.core.racks.names
         tls = node.first.core.configuration.security.tls
         memory = MemoryUse(
             node.first.core.lane, node.first.core.configuration.memory,
@@ -49,6 +52,7 @@ public struct NodeMetrics: Sendable {
         writeLanes(&writer)
         writeRequests(&writer)
         writeTopics(&writer)
+        writeRackTraffic(&writer)
         writeLogs(&writer)
         writeReplication(&writer)
         writeGroups(&writer)
@@ -80,6 +84,7 @@ public struct NodeMetrics: Sendable {
 struct LaneSample: Sendable {
     let index: Int
     let counts: LaneMetrics.Counts
+    let rackTraffic: RackTrafficTable
     let sendTimes: HistogramTable
     let syncTimes: [(path: String, times: HistogramTable)]
     let fileBudget: FileBudget
@@ -99,6 +104,7 @@ struct LaneSample: Sendable {
     init(_ lane: BrokerLane) {
         index = lane.index
         counts = lane.core.metrics.counts.separated()
+        rackTraffic = RackTrafficTable(adding: [lane.core.metrics.rackTraffic])
         sendTimes = lane.core.lane.sendTimes.separated()
         fileBudget = lane.core.logs.store.fileBudget
         syncTimes = lane.logLane.syncTimes

@@ -41,8 +41,6 @@ public struct BrokerConfiguration: Sendable {
     public let fetchByteCount: Int
     /// `max.incremental.fetch.session.cache.slots`, of all lanes together.
     public let fetchSessionSlots: Int
-    /// `replica.selector.class`
-    let replicaSelector: ReplicaSelector
     /// How long requests in flight may take to end when the node stops.
     public let drainMilliseconds: Int64 = 5_000
 
@@ -76,6 +74,5 @@ public struct BrokerConfiguration: Sendable {
         requestElementCount = settings[BrokerSettings.requestElements]
         fetchByteCount = settings[BrokerSettings.fetchMaximumBytes]
         fetchSessionSlots = settings[BrokerSettings.fetchSessionSlots]
-        replicaSelector = ReplicaSelector(className: settings[BrokerSettings.replicaSelector]) ?? .leader
     }
 }

@@ -38,6 +38,12 @@ final class Caller: Sendable {
         nodeID = BrokerConfiguration.nodeID(ofClient: clientID)
     }
 
+    /// How the client ID of a mirror begins, in all releases.
+    static let mirrorPrefix = "dmq-mirror-"
+
+    /// Whether a mirror of another cluster sends the request.
+    var isMirror: Bool { clientID.utf8.starts(with: Self.mirrorPrefix.utf8) }
+
     /// The same caller for one request that may be repeated.
     func with(retryToken: UInt64) -> Caller {
         Caller(

@@ -3,16 +3,19 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// What one lane counts for `NodeMetrics`. Plain numbers in memory that is taken before the first request:
+/// What one lane counts for `NodeMetrics`. Plain numbers in memory that only new topics and racks enlarge:
 /// counting neither allocates nor locks nor looks anything up. Touched by the lane only.
 final class LaneMetrics {
     /// When the lane was made, in milliseconds since the Unix epoch.
     let startTime: Int64
+    /// The same on the lanes' clock.
+    let startMoment: UInt64
     private let topics: TopicNumbers
     private var clock: TurnClock
     /// Of topics that have partitions on the lane.
     private var numbers: [TopicID: Int] = [:]
     private(set) var counts = Counts()
+    var rackTraffic = RackTrafficTable()
     private var trafficOfDeletedTopics = TopicTraffic()
     /// When the last request had its response.
     private(set) var lastEnd: UInt64 = 0
@@ -76,6 +79,7 @@ final class LaneMetrics {
         self.topics = topics
         clock = TurnClock(timeSource)
         startTime = timeSource.wallClockMilliseconds()
+        startMoment = timeSource.monotonicNanoseconds()
     }
 
     // MARK: Topics
@@ -95,6 +99,7 @@ final class LaneMetrics {
         if number != TopicNumbers.others {
             trafficOfDeletedTopics.merge(counts.traffic[number])
             counts.traffic[number] = TopicTraffic()
+            rackTraffic.forget(topic: number)
         }
         topics.giveBack(id)
     }
@@ -111,7 +116,8 @@ final class LaneMetrics {
 
     /// Records go to a consumer.
     /// - Parameter topic: a number that any lane was given.
-    func noteFetch(topic: Int, recordCount: Int, byteCount: Int) {
+    func noteFetch(topic: Int, recordCount: Int, byteCount: Int, to rack: RackNumber) {
+        rackTraffic.add(byteCount, .consumed, rack, topic: topic)
         while counts.traffic.count <= topic { counts.traffic.append(TopicTraffic()) }
         counts.traffic[topic].recordsOut &+= recordCount
         counts.traffic[topic].bytesOut &+= byteCount

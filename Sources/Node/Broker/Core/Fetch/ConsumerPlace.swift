@@ -5,7 +5,7 @@ internal import Settings
 
 /// Where a consumer is whose replicas are chosen by rack.
 struct ConsumerPlace: Sendable {
-    /// `client.rack`.
+    /// From `client.rack` or `dmq.client.racks`; never this broker's rack.
     let rack: String
     /// The name of the listener over which the consumer reaches brokers.
     let listener: String
@@ -21,11 +21,7 @@ struct ConsumerPlace: Sendable {
             else { return nil }
             return broker.rack
         }
-        // The leader is the best of its rack.
-        guard rackOf(core.nodeID) != rack, leader.inSyncReplicas.contains(where: { rackOf($0) == rack })
-        else {
-            return nil
-        }
+        guard leader.inSyncReplicas.contains(where: { rackOf($0) == rack }) else { return nil }
         let completeness = core.image(of: leader.partition).map { core.metadata.completeness(of: $0) }
         return ReplicaSelector.nearest(
             to: rack, from: fetchOffset, leader.followerStatus(now: core.monotonicTime),

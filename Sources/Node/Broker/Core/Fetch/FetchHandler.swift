@@ -19,6 +19,7 @@ enum FetchHandler {
     /// A session begins, or ends.
     private static let initialEpoch: Int32 = 0
     private static let finalEpoch: Int32 = -1
+    private static let consumerID: Int32 = -1
     private static let readCommitted: Int8 = 1
 
     /// - Parameter request: the lane's memory to decode into. Exclusive access to it spares each use a copy,
@@ -96,14 +97,21 @@ enum FetchHandler {
         {
             limit = min(limit, allowed)
         }
-        let options = FetchOptions(
+        var options = FetchOptions(
             replica: replica, mayReadFollowers: replica == nil && context.version >= 11,
-            consumer: replica == nil ? place(request, context) : nil,
             isolation: replica != nil
                 ? .logEnd : request.isolationLevel == readCommitted ? .lastStableOffset : .highWatermark,
             minimumByteCount: min(Int(request.minBytes), limit), maximumByteCount: limit,
             waitMilliseconds: Int64(request.maxWaitMilliseconds),
             isIncremental: session != nil && request.sessionEpoch != initialEpoch)
+        if replica == nil {
+            let rack = context.callerRack(named: request.rackID)
+            options.rack = rack.number
+            // Older versions have no preferred replica, and tools that compare replicas ask each of them.
+            if let name = rack.readRack, options.mayReadFollowers, request.replicaID == consumerID {
+                options.consumer = ConsumerPlace(rack: name, listener: context.listener)
+            }
+        }
         if let replica, request.sessionEpoch == finalEpoch,
             request.partitions.contains(where: { $0.maxBytes > 0 }), isFromBroker(context)
         {
@@ -129,12 +137,6 @@ enum FetchHandler {
     /// Any client can name a replica ID. The denial is logged where the partitions are refused.
     private static func isFromBroker(_ context: RequestContext) -> Bool {
         context.allowsOnCluster(.clusterAction, isNoted: false)
-    }
-
-    /// Nil unless the consumer names its rack, and replicas are chosen by it.
-    private static func place(_ request: FlatFetchRequest, _ context: RequestContext) -> ConsumerPlace? {
-        if request.rackID.isEmpty || context.core.configuration.replicaSelector != .rackAware { return nil }
-        return ConsumerPlace(rack: request.rackID, listener: context.listener)
     }
 
     private struct SessionRefusal: Error { let code: ErrorCode }

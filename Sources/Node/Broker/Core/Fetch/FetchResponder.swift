@@ -42,7 +42,7 @@ final class FetchResponder {
             if let slice = item.slice {
                 told.token = regions.count
                 told.byteCount = slice.byteCount
-                count(slice, of: item, core.metrics, isFollower: isFollower)
+                count(slice, of: item, core.metrics, options)
                 regions.append(FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
             }
             if error != .none, let leader = hints.leader(of: item.topicPartition, after: error) {
@@ -75,12 +75,12 @@ final class FetchResponder {
     }
 
     /// Counts records on their way out.
-    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, isFollower: Bool) {
-        if isFollower { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
+    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, _ options: FetchOptions) {
+        if options.replica != nil { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
         let first = max(item.asked.fetchOffset, slice.firstOffset)
         metrics.noteFetch(
             topic: item.answer.topicNumber, recordCount: Int(slice.nextOffset - first),
-            byteCount: slice.byteCount)
+            byteCount: slice.byteCount, to: options.rack)
     }
 
     /// Counts what a follower gets of throttled partitions, also those that are in sync.

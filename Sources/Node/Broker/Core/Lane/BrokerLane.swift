@@ -305,6 +305,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Tells the replicas which brokers may be in sync.
     private func updateBrokers() {
         core.departures.update(core.metadata.brokers, now: core.lane.now)
+        core.racks.update(core.settings, core.metadata)
         messenger.forgetLeaders()
         core.replicas.tracksEligibleLeaders = core.metadata.tracksEligibleLeaders
         let eligible = core.metadata.brokers.sorted.filter(\.isActive)

@@ -12,6 +12,7 @@ final class BrokerLanes: @unchecked Sendable {
     let transfers = ReplicaTransfers()
     let transportLanes: [Lane]
     let topicNumbers = TopicNumbers()
+    let rackNumbers = RackNumbers()
     /// What services have opened for the whole node.
     let resources: [any Sendable]
     /// Includes the services that are switched off.

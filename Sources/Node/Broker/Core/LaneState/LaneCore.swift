@@ -23,6 +23,7 @@ final class LaneCore: @unchecked Sendable {
     let replicas: ReplicaManager
     let peers: PeerLinks
     let metrics: LaneMetrics
+    let racks: PeerRacks
     let coldReads: ColdReads
     /// For work that clients wait for.
     let foreground: SlicedWork
@@ -43,7 +44,7 @@ final class LaneCore: @unchecked Sendable {
     init(
         _ configuration: BrokerConfiguration, clusterID: String, lane: Lane, logs: LogManager,
         replicas: ReplicaManager, peers: PeerLinks, topicNumbers: TopicNumbers = TopicNumbers(),
-        coldReader: ColdReader = ColdReader(), logger: Logger
+        rackNumbers: RackNumbers = RackNumbers(), coldReader: ColdReader = ColdReader(), logger: Logger
     ) {
         self.configuration = configuration
         self.clusterID = clusterID
@@ -58,6 +59,11 @@ final class LaneCore: @unchecked Sendable {
         lostBrokers = LostBrokers(lane)
         self.logger = logger.named("broker")
         settings = configuration.settings
+        racks = PeerRacks(own: settings[BrokerSettings.rack], rackNumbers)
+        replicas.countReceivedRecords { [metrics, racks] byteCount, topic, leader, isRelayed in
+            metrics.rackTraffic.add(
+                byteCount, isRelayed ? .relayed : .replicated, racks.number(ofBroker: leader), topic: topic)
+        }
     }
 
     var nodeID: Int32 { configuration.nodeID }
@@ -107,7 +113,10 @@ final class LaneCore: @unchecked Sendable {
     }
 
     /// Derives the broker's settings from the metadata.
-    func updateSettings() { settings = settings.overridden(by: metadata, nodeID: nodeID) }
+    func updateSettings() {
+        settings = settings.overridden(by: metadata, nodeID: nodeID)
+        racks.update(settings, metadata)
+    }
 
     /// The settings of a topic: its own, then the broker's.
     func topicSettings(_ topic: TopicImage) -> TopicSettingValues {

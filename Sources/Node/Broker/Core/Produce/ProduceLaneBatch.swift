@@ -192,6 +192,9 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     private func append(
         _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendOptions: AppendOptions
     ) throws(ReplicaError) {
+        // Duplicates, and batches that the log refuses, have crossed the network too.
+        owner.core.metrics.rackTraffic.add(
+            records.byteCount, .produced, produce.options.rack, topic: leader.topicNumber)
         let appended = try leader.append(
             records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
         parts[index].setAnswer(ProduceAnswer(appended.result, logStartOffset: leader.log.earliestOffset))

@@ -56,7 +56,8 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                 acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
                 transactionalID: request.transactionalID ?? "",
                 isBulk: context.byteCount >= SyncPolicy.Producer.bulkByteCount
-                    && (acks != .all || Self.hasRoomInWindow(context.connection))))
+                    && (acks != .all || Self.hasRoomInWindow(context.connection)),
+                rack: context.callerRack().number))
         split(frame, context)
         if produce.pendingBatchCount == 0 { return answer() }
         // The batch of this lane can finish inside `start`, and so answer the request during the loop.

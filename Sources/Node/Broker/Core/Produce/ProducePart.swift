@@ -11,6 +11,8 @@ struct ProduceOptions: Sendable {
     var transactionalID = ""
     /// Whether the request is large, and its producer goes on without waiting for a sync.
     var isBulk = false
+    /// The producer's rack.
+    var rack = RackNumber.unknown
 }
 
 /// A batch of a produce request, on its way to its partition, and what became of it.

@@ -217,7 +217,7 @@ final class SourceCluster {
         guard bootstrap.count == mirror.list(.source).count else {
             return done(MirrorFailure("write the source as HOST:PORT, with commas between several"))
         }
-        var plain = LinkConfiguration(clientID: "dmq-mirror-\(mirror.name)")
+        var plain = LinkConfiguration(clientID: Caller.mirrorPrefix + mirror.name)
         plain.isForMirror = true
         (plain.connectMilliseconds, plain.requestMilliseconds) = (
             timeoutMilliseconds / 2, timeoutMilliseconds

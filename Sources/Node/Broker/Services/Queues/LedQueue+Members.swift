@@ -183,7 +183,7 @@ extension LedQueue {
         reader.log.leader.noteConsumed(byteCount: byteCount)
         core.metrics.noteFetch(
             topic: reader.log.leader.topicNumber, recordCount: delivery.records.offsetCount,
-            byteCount: byteCount)
+            byteCount: byteCount, to: fetch.rack)
         _ = fetch.hold()
         fetch.note(id) { ($0.records, $0.regions) = (delivery.records.all, regions) }
         let complete = { [self] (maySend: Bool) in

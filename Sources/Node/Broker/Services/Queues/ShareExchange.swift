@@ -51,6 +51,8 @@ final class ShareExchange: @unchecked Sendable {
     }
 
     let member: ShareMember
+    /// The rack of the member's client.
+    let rack: RackNumber
     private let lane: Lane
     private let progress: Locked<Progress>
     private var timer: TimerID?
@@ -59,9 +61,10 @@ final class ShareExchange: @unchecked Sendable {
     /// - Parameter outcomes: of the partitions that the response names in any case.
     init(
         _ member: ShareMember, _ demand: Demand, _ outcomes: [PartitionID: Outcome], on lane: Lane,
-        respond: @escaping ([PartitionID: Outcome]) -> Void
+        rack: RackNumber = .unknown, respond: @escaping ([PartitionID: Outcome]) -> Void
     ) {
         self.member = member
+        self.rack = rack
         self.lane = lane
         self.respond = respond
         progress = Locked(Progress(demand: demand, outcomes: outcomes))

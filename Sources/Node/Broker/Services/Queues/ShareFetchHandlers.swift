@@ -64,7 +64,8 @@ enum ShareFetchHandlers {
         let member = session.member
         let turn = isFetching ? FetchTurn(group: member.group, context) : nil
         let demand = demand(of: request, by: member, partitionCount: fetched.count, context)
-        let exchange = ShareExchange(member, demand, outcomes, on: context.core.lane) {
+        let rack = context.callerRack().number
+        let exchange = ShareExchange(member, demand, outcomes, on: context.core.lane, rack: rack) {
             turn?.end()
             ShareResponder(context: context, group: member.group).respondToFetch($0)
         }

@@ -19,6 +19,7 @@ final class ConnectionState {
     var software: (name: String, version: String)?
     /// What the telemetry service knows about the client.
     var clientInstance: AnyObject?
+    var rack = ClientRack()
     var producer = SyncPolicy.Producer()
     /// The leader's end of the replication streams that end with the connection.
     var replicaFeed: (any TicketHolder)?
