@@ -101,6 +101,7 @@ struct DynamicSettingTests {
         "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
         "remote.list.offsets.request.timeout.ms", "dmq.remote.upload.interval.ms",
         "dmq.remote.restore.folder", "errors.deadletterqueue.group.enable", "dmq.queue.owner",
+        "dmq.leader.rack", "dmq.replica.bucket.enable",
         "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
     ]
 

@@ -737,6 +737,36 @@ public enum QueueProblemQuestionField {
     }
 }
 
+/// In `ScrubResponse.Node`: Why the objects of that replication cannot be removed.
+public enum RelayCleanupFailureField {
+    public static let tag: UInt32 = 10053
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `ScrubResponse.Node`: Why records that should be replicated through the bucket go directly.
+public enum RelayFailureField {
+    public static let tag: UInt32 = 10052
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `DescribeLogDirsResponse`: Why tiered storage does not work on this broker. Left out while it does.
 public enum RemoteFailureField {
     public static let tag: UInt32 = 10031

@@ -11,9 +11,8 @@ public enum BrokerSettings {
     /// All families of settings, in the order of docs/reference/configuration.md.
     public static let families: [SettingFamily] = [
         node, network, security, tls, tokens, delegationTokens, access, http, topics, logs, topicDefaults,
-        objectStore, tiering, compaction, cluster, balancer, mirrors, groups, streamsGroups, queues,
-        transactions, quotas,
-        telemetry,
+        objectStore, tiering, bucketReplication, compaction, cluster, balancer, mirrors, groups,
+        streamsGroups, queues, transactions, quotas, telemetry,
     ]
 
     static let topicDefaults = SettingFamily(

@@ -213,7 +213,7 @@ public enum TopicSettings {
         row(recordValidation), row(durability), row(flushMessages), row(flushMilliseconds),
         row(takesDeadLetters), row(queueOwner),
         row(minimumInSyncReplicas), row(uncleanLeaderElection), row(leaderThrottledReplicas),
-        row(followerThrottledReplicas), row(balancerExclude),
+        row(followerThrottledReplicas), row(balancerExclude), row(leaderRack), row(replicatesThroughBucket),
         row(keyValidation), row(valueValidation), row(keySubject), row(valueSubject), row(schemaCheck),
         row(schemaViolations), row(schemaWriter),
     ]

@@ -1,4 +1,4 @@
-/// Divides `dmq.memory.bytes` between the buffers and caches of a node. A quarter stays for the program and
+/// Divides `dmq.memory.bytes` between the buffers and caches of a node. The rest stays for the program and
 /// its state. A setting for a part overrides its share; if it is not set, its default is the part's maximum.
 public struct MemoryBudget: Sendable {
     public let byteCount: Int
@@ -27,6 +27,7 @@ public struct MemoryBudget: Sendable {
         return part(BrokerSettings.cleanerDedupeBytes, divisor: 16 * threadCount)
     }
     public var postponedByteCount: Int { part(BrokerSettings.shareMaximumPostponedBytes, divisor: 8) }
+    public var downloadByteCount: Int { part(BrokerSettings.replicaBucketMemoryBytes, divisor: 16) }
 
     private func part<Value: SettingValue & BinaryInteger>(_ setting: BrokerSetting<Value>, divisor: Int)
         -> Int
