@@ -16,7 +16,7 @@ import Testing
         .consumerGroupDescribe, .apiVersions, .offsetForLeaderEpoch, .describeTransactions, .listTransactions,
         .describeProducers, .describeACLs, .describeUserScramCredentials, .describeConfigs,
         .listConfigResources, .describeLogDirs, .describeDelegationToken, .listPartitionReassignments,
-        .describeClientQuotas, .describeTopicPartitions, .describeCluster, .describeQuorum,
+        .describeClientQuotas, .describeTopicPartitions, .describeCluster, .describeQuorum, .describeTraffic,
         // The traffic of producers and consumers.
         .produce, .joinGroup, .heartbeat, .syncGroup, .consumerGroupHeartbeat, .initProducerID,
         .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .txnOffsetCommit, .saslHandshake, .saslAuthenticate,

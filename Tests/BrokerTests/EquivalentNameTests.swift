@@ -5,6 +5,7 @@ import Foundation
 import KafkaProtocol
 import RecordFormat
 import Security
+import Settings
 import SimulationKit
 import Testing
 

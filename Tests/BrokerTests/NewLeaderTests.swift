@@ -1,6 +1,7 @@
 import KafkaProtocol
 import LogStorage
 import RecordFormat
+import Settings
 import SimulationKit
 import Testing
 

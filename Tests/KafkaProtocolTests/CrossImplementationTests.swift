@@ -75,6 +75,7 @@ struct CrossImplementationTests {
         let lacking: [APIKey] = [
             .coordinate, .balance, .reportLoad, .unregisterController, .manageMirror, .updateMirror,
             .mirrorProgress, .commitRemoteLog, .scrub, .setAside, .readReplica, .schemaRegistry, .readSchemas,
+            .describeTraffic,
             .replicaStream,
         ]
         for request in MessageCatalog.requests where !lacking.contains(request.apiKey) {

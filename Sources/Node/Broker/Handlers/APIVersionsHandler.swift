@@ -30,7 +30,8 @@ enum APIVersionsHandler {
         if context.version >= 3, let state = context.connection.context as? ConnectionState {
             state.software = (request.clientSoftwareName, request.clientSoftwareVersion)
             // A tagged field can be as large as the request, and the connection would keep it.
-            if let rack = ClientRackField.read(request.unknownTaggedFields), rack.utf8.count <= Int16.max {
+            if let rack = ClientRackField.text(in: request.unknownTaggedFields), rack.utf8.count <= Int16.max
+            {
                 state.rack.announced = rack
             }
         }

@@ -75,7 +75,8 @@ final class FetchResponder {
     }
 
     /// Counts records on their way out.
-    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, _ options: FetchOptions) {
+    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, _ options: FetchOptions)
+    {
         if options.replica != nil { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
         let first = max(item.asked.fetchOffset, slice.firstOffset)
         metrics.noteFetch(
