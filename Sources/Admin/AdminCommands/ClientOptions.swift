@@ -61,9 +61,21 @@ enum ClientOptions {
         _ command: ParsedCommand, propertiesName: String = "config", watchesAddresses: Bool = true,
         _ body: (Client) async throws -> Int32
     ) async throws -> Int32 {
-        let choice = try ClusterChoice(
+        let choice = try cluster(command, propertiesName: propertiesName)
+        return try await withClient(command, of: choice, watchesAddresses: watchesAddresses, body)
+    }
+
+    static func cluster(_ command: ParsedCommand, propertiesName: String = "config") throws -> ClusterChoice {
+        try ClusterChoice(
             profile: command.textIfGiven("profile"), bootstrap: command.textIfGiven("bootstrap"),
             file: command.textIfGiven(propertiesName), pairs: command.texts("client-property"))
+    }
+
+    /// For a command that needs the properties too. Their file may be a pipe, which can be read only once.
+    static func withClient(
+        _ command: ParsedCommand, of choice: ClusterChoice, watchesAddresses: Bool = true,
+        _ body: (Client) async throws -> Int32
+    ) async throws -> Int32 {
         let properties = choice.properties
         let hasID = command.has("client-id")
         var configuration = try properties.configuration(

@@ -9,6 +9,7 @@ internal import TextFormats
 /// | name | effect |
 /// | --- | --- |
 /// | `bootstrap.servers`, `client.id` | where the command line names none |
+/// | `client.rack`, `partitioner.rack.aware` | see `rack` and `producerRack()` |
 /// | `security.protocol` | PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; by default the third with a user |
 /// | `sasl.mechanism`, `sasl.mechanisms` | PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER |
 /// | `sasl.jaas.config` | user and password, as Kafka writes them |
@@ -18,7 +19,9 @@ internal import TextFormats
 public struct ClientProperties: Sendable {
     package private(set) var values: [String: String] = [:]
 
-    private static let known = ["bootstrap.servers", "client.id"] + SecurityProperties.loginNames
+    private static let known =
+        ["bootstrap.servers", "client.id", "client.rack", "partitioner.rack.aware"]
+        + SecurityProperties.loginNames
     package static let allKnown = known + TLSProperties.clientNames
     /// Kafka's own are a few lines.
     private static let maximumFileByteCount = 1 << 20
@@ -71,6 +74,20 @@ public struct ClientProperties: Sendable {
 
     /// `client.id`, nil if it is not set.
     public var clientID: String? { text("client.id") }
+
+    /// `client.rack`, for `ConsumerConfiguration.rack`; nil if it is not set.
+    public var rack: String? { text("client.rack") }
+
+    /// `client.rack` if `partitioner.rack.aware` is true, for `ProducerConfiguration.rack`.
+    public func producerRack() throws(ClientError) -> String? {
+        let name = "partitioner.rack.aware"
+        guard let value = text(name), value.lowercased() != "false" else { return nil }
+        guard value.lowercased() == "true" else {
+            throw .configuration(setting: name, value: value, reason: "write true or false")
+        }
+        guard let rack else { throw .configuration(setting: name, value: value, reason: "it needs client.rack") }
+        return rack
+    }
 
     /// The user that logs in with a password; nil with a token of either kind.
     public var userName: String? {

@@ -7,8 +7,10 @@ import RecordFormat
 /// `dmq consume`: prints records.
 enum ConsumeCommand {
     static let command = Subcommand(description: description) { command in
-        let options = try ConsumeOptions(command)
-        return try await ClientOptions.withClient(command) { client in
+        var options = try ConsumeOptions(command)
+        let cluster = try ClientOptions.cluster(command)
+        options.configuration.rack = command.textIfGiven("rack") ?? cluster.properties.rack
+        return try await ClientOptions.withClient(command, of: cluster) { client in
             let printer = RecordPrinter(options, client)
             var isComplete = true
             if let group = options.shareGroup {
@@ -58,6 +60,9 @@ enum ConsumeCommand {
             CommandOption(
                 "committed", aliases: ["read-committed"], .flag,
                 summary: "skip records of open and aborted transactions"),
+            CommandOption(
+                "rack", .text, placeholder: "RACK",
+                summary: "read from the replicas in this rack, if it has any [client.rack]"),
             CommandOption("decode", .flag, summary: "print keys and values that have a schema ID as JSON"),
             CommandOption("no-checksums", .flag, summary: "do not verify the checksums of batches"),
         ],
@@ -98,7 +103,7 @@ struct ConsumeOptions {
     let writesJSON: Bool
     let decodes: Bool
     let formatter: RecordFormatter
-    let configuration: ConsumerConfiguration
+    var configuration: ConsumerConfiguration
     let timeoutMilliseconds: Int64
 
     init(_ command: ParsedCommand) throws(CommandLineError) {
@@ -132,6 +137,9 @@ struct ConsumeOptions {
     private static func shareGroup(_ command: ParsedCommand) throws(CommandLineError) -> String? {
         guard let group = command.textIfGiven("share") else { return nil }
         if group.isEmpty { throw .badValue(option: "--share", value: group, reason: "a group needs a name") }
+        if let rack = command.textIfGiven("rack") {
+            throw .badValue(option: "--rack", value: rack, reason: "a share group reads from the leaders")
+        }
         let others = ["group", "partition", "from", "from-beginning", "from-time", "last", "committed"]
         guard let other = others.first(where: command.has) else { return group }
         throw .badValue(

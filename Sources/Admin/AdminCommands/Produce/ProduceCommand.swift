@@ -8,8 +8,10 @@ import SystemIO
 /// `dmq produce`: writes records.
 enum ProduceCommand {
     static let command = Subcommand(description: description) { command in
-        let options = try ProduceOptions(command)
-        return try await ClientOptions.withClient(command) { client in
+        var options = try ProduceOptions(command)
+        let cluster = try ClientOptions.cluster(command)
+        options.configuration.rack = try command.textIfGiven("rack") ?? cluster.properties.producerRack()
+        return try await ClientOptions.withClient(command, of: cluster) { client in
             try await ProduceRun(options, client).run()
             return 0
         }
@@ -50,6 +52,9 @@ enum ProduceCommand {
             CommandOption(
                 "partition", short: "p", .integer(0...Int(Int32.max)),
                 summary: "write to this partition, whatever the key"),
+            CommandOption(
+                "rack", .text, placeholder: "RACK",
+                summary: "write records without a key to the leaders in this rack, if it has any"),
             CommandOption("null", short: "Z", .flag, summary: "empty keys and values become null"),
             CommandOption(
                 "timestamp", .time,
@@ -115,7 +120,7 @@ struct ProduceOptions {
     let prints: Bool
     let writesJSON: Bool
     let showsProgress: Bool
-    let configuration: ProducerConfiguration
+    var configuration: ProducerConfiguration
     let keySchema: SchemaChoice?
     let valueSchema: SchemaChoice?
 

@@ -59,7 +59,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
 
     private func metadataChanged() {
         for (name, description) in core.metadata.topics where accumulator.knows(name) {
-            accumulator.learn(description)
+            accumulator.learn(description, racks: core.metadata.racks)
         }
         pump()
     }

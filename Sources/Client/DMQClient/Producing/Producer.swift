@@ -94,7 +94,7 @@ public final class Producer: @unchecked Sendable {
                         .failure(
                             .unknownPartition(topic: topic, partition: nil, reason: "it has no partitions")))
                 case .success(let description):
-                    accumulator.learn(description)
+                    accumulator.learn(description, racks: core.metadata.racks)
                     completion(.success(true))
                 case .failure(let error): completion(.failure(error))
                 }

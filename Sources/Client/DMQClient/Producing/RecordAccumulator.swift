@@ -22,6 +22,8 @@ final class RecordAccumulator: @unchecked Sendable {
         var queues: [PartitionQueue] = []
         /// Indices of partitions that have a leader.
         var available: [Int32] = []
+        /// Those of them that take records without a key.
+        var choices: [Int32] = []
         /// The partition of records without a key (KIP-794). It changes after about one batch.
         var sticky = -1
         var stickyByteCount = 0
@@ -151,10 +153,10 @@ final class RecordAccumulator: @unchecked Sendable {
 
     private func stickyQueue(_ topic: Topic, _ bound: Int) -> PartitionQueue {
         if topic.sticky < 0 || topic.sticky >= topic.queues.count || isDone(topic, bound) {
-            let choices = topic.available.count
+            let choices = topic.choices.count
             let next =
                 choices > 0
-                ? Int(topic.available[Int(random.next() % UInt64(choices))])
+                ? Int(topic.choices[Int(random.next() % UInt64(choices))])
                 : Int(random.next() % UInt64(topic.queues.count))
             topic.sticky = next
             topic.stickyByteCount = 0
@@ -318,7 +320,15 @@ final class RecordAccumulator: @unchecked Sendable {
     // MARK: The lane
 
     /// Takes over the metadata of a topic. The number of partitions never decreases.
-    func learn(_ description: TopicDescription) {
+    /// - Parameter racks: of the live brokers.
+    func learn(_ description: TopicDescription, racks: [Int32: String]) {
+        var near: [Int32] = []
+        if let rack = configuration.rack {
+            for partition in description.partitions {
+                guard let leader = partition.leader, let place = racks[leader] else { continue }
+                if place == rack { near.append(partition.partition) }
+            }
+        }
         locked {
             let topic = topics[description.name] ?? Topic(description.name)
             var number = Int32(topic.queues.count)
@@ -328,6 +338,9 @@ final class RecordAccumulator: @unchecked Sendable {
                 number += 1
             }
             topic.available = description.partitions.filter { $0.leader != nil }.map(\.partition)
+            topic.choices = near.isEmpty ? topic.available : near
+            // A slow producer would otherwise stay for long with a partition that has left the choices.
+            if configuration.rack != nil, !topic.choices.contains(Int32(topic.sticky)) { topic.sticky = -1 }
             if !topic.queues.isEmpty { topics[description.name] = topic }
         }
     }
