@@ -394,7 +394,7 @@ let package = Package(
             "AdminHTTPTests",
             [
                 "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker",
-                "AdminHTTP", "AdminViews",
+                "AdminHTTP", "AdminViews", "KafkaProtocol",
             ]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(

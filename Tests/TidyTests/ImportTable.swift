@@ -328,7 +328,7 @@ let moduleRules: [ModuleRule] = [
         "AdminHTTPTests", level: testLevel,
         [
             "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker", "AdminHTTP",
-            "AdminViews",
+            "AdminViews", "KafkaProtocol",
         ],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, [], system: testing),

@@ -65,10 +65,20 @@ enum ClientOptions {
         return try await withClient(command, of: choice, watchesAddresses: watchesAddresses, body)
     }
 
-    static func cluster(_ command: ParsedCommand, propertiesName: String = "config") throws -> ClusterChoice {
-        try ClusterChoice(
+    /// - Parameter rack: replaces `client.rack`.
+    static func cluster(_ command: ParsedCommand, propertiesName: String = "config", rack: String? = nil)
+        throws -> ClusterChoice
+    {
+        var pairs = command.texts("client-property")
+        if let rack {
+            if rack.allSatisfy(\.isWhitespace) {
+                throw CommandLineError.badValue(option: "--rack", value: rack, reason: "a rack needs a name")
+            }
+            pairs.append("client.rack=\(rack)")
+        }
+        return try ClusterChoice(
             profile: command.textIfGiven("profile"), bootstrap: command.textIfGiven("bootstrap"),
-            file: command.textIfGiven(propertiesName), pairs: command.texts("client-property"))
+            file: command.textIfGiven(propertiesName), pairs: pairs)
     }
 
     /// For a command that needs the properties too. Their file may be a pipe, which can be read only once.

@@ -96,6 +96,9 @@ static const unsigned char mirrors_js[] = {
 static const unsigned char scrub_js[] = {
 #embed "Pages/scrub.js"
 };
+static const unsigned char traffic_js[] = {
+#embed "Pages/traffic.js"
+};
 static const unsigned char balance_js[] = {
 #embed "Pages/balance.js"
 };
@@ -170,6 +173,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("brokers.js", brokers_js),
     PAGE("mirrors.js", mirrors_js),
     PAGE("scrub.js", scrub_js),
+    PAGE("traffic.js", traffic_js),
     PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),
     PAGE("acls.js", acls_js),

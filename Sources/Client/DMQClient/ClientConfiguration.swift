@@ -44,6 +44,9 @@ public struct ClientConfiguration: Sendable {
     public var bootstrapServers: [String]
     /// The client ID, which quotas and broker logs refer to.
     public var clientID: String
+    /// The rack or zone of the client (`client.rack`). Consumers read there, producers with `isRackAware`
+    /// write there, and dmq's brokers count the client's traffic under it.
+    public var rack: String?
     /// Time-out of a request. A request that times out ends its connection. For a fetch, the time begins
     /// again with each part of its response.
     public var requestMilliseconds: Int64 = 30_000
@@ -84,6 +87,7 @@ extension ClientConfiguration {
     /// The settings of the connections to brokers.
     var links: LinkConfiguration {
         var result = LinkConfiguration(clientID: clientID)
+        result.rack = rack
         result.connectMilliseconds = connectMilliseconds
         result.requestMilliseconds = requestMilliseconds
         result.hasFixedTimeOuts = true

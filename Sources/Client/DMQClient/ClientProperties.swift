@@ -9,7 +9,7 @@ internal import TextFormats
 /// | name | effect |
 /// | --- | --- |
 /// | `bootstrap.servers`, `client.id` | where the command line names none |
-/// | `client.rack`, `partitioner.rack.aware` | see `rack` and `producerRack()` |
+/// | `client.rack`, `partitioner.rack.aware` | the client's rack, and `isRackAware()` |
 /// | `security.protocol` | PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; by default the third with a user |
 /// | `sasl.mechanism`, `sasl.mechanisms` | PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER |
 /// | `sasl.jaas.config` | user and password, as Kafka writes them |
@@ -75,18 +75,14 @@ public struct ClientProperties: Sendable {
     /// `client.id`, nil if it is not set.
     public var clientID: String? { text("client.id") }
 
-    /// `client.rack`, for `ConsumerConfiguration.rack`; nil if it is not set.
-    public var rack: String? { text("client.rack") }
-
-    /// `client.rack` if `partitioner.rack.aware` is true, for `ProducerConfiguration.rack`.
-    public func producerRack() throws(ClientError) -> String? {
+    /// `partitioner.rack.aware`, for `ProducerConfiguration.isRackAware`.
+    public func isRackAware() throws(ClientError) -> Bool {
         let name = "partitioner.rack.aware"
-        guard let value = text(name), value.lowercased() != "false" else { return nil }
-        guard value.lowercased() == "true" else {
+        guard let value = word(name) else { return false }
+        guard let flag = Bool(value.lowercased()) else {
             throw .configuration(setting: name, value: value, reason: "write true or false")
         }
-        guard let rack else { throw .configuration(setting: name, value: value, reason: "it needs client.rack") }
-        return rack
+        return flag
     }
 
     /// The user that logs in with a password; nil with a token of either kind.
@@ -96,6 +92,14 @@ public struct ClientProperties: Sendable {
     }
 
     private func text(_ name: String) -> String? { SecurityProperties(values).text(name) }
+
+    /// Without the spaces around it, which Java's clients ignore too.
+    private func word(_ name: String) -> String? {
+        guard let text = text(name), let last = text.lastIndex(where: { !$0.isWhitespace }) else {
+            return nil
+        }
+        return String(text[...last].drop(while: \.isWhitespace))
+    }
 
     /// The properties for TLS and SASL, for a broker that is to connect with them.
     package var securityValues: [String: String] {
@@ -127,6 +131,7 @@ public struct ClientProperties: Sendable {
         bootstrapServers: [String], clientID: String
     ) throws(ClientError) -> ClientConfiguration {
         var result = ClientConfiguration(bootstrapServers: bootstrapServers, clientID: clientID)
+        result.rack = word("client.rack")
         result.login = try login()
         result.tls = try tls()
         return result

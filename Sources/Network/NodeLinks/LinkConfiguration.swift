@@ -6,6 +6,8 @@ public import SystemIO
 public struct LinkConfiguration: Sendable {
     /// The client ID in request headers, which quotas and broker logs refer to.
     public var clientID: String
+    /// The rack under which brokers count the traffic of a client.
+    public var rack: String?
     /// Responses to mirrors have their own share of memory.
     public var isForMirror = false
     /// Time-out of each step of a connection attempt: connecting, ApiVersions, and each request of a login.

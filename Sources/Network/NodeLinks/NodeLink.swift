@@ -272,6 +272,9 @@ public final class NodeLink: RPCChannelDelegate {
         var request = APIVersionsRequest(clientSoftwareName: "dmq", clientSoftwareVersion: Release.version)
         if version >= 3 {
             request.unknownTaggedFields = NodeIdentity.question(clusterID: configuration.clusterID)
+            if let rack = configuration.rack, !rack.isEmpty {
+                request.unknownTaggedFields.append(ClientRackField.make(text: rack))
+            }
         }
         let exchange = VersionExchange(request, milliseconds: configuration.requestMilliseconds)
         exchange.completion = { [weak self] result in

@@ -9,7 +9,7 @@ import SystemIO
 /// `dmq cluster`: shows the cluster and its health, and changes the voters of its metadata quorum.
 enum ClusterCommand {
     private enum Action: String, CommandAction {
-        case info, format, export, health, scrub, balance, quorum, adopt, features
+        case info, format, export, health, scrub, balance, traffic, quorum, adopt, features
         case addController = "add-controller"
         case removeController = "remove-controller"
         case recoverQuorum = "recover-quorum"
@@ -37,6 +37,7 @@ enum ClusterCommand {
                 }
             case .scrub: try await scrub(command)
             case .balance: try await balance(command)
+            case .traffic: try await traffic(command)
             case .quorum: try await withAdmin(command, showQuorum)
             case .addController: try await withAdmin(command, addController)
             case .removeController: try await withAdmin(command, removeController)
@@ -65,6 +66,7 @@ enum ClusterCommand {
             ]),
         ScrubRun.description,
         BalanceRun.description,
+        TrafficRun.description,
         CommandDescription(
             name: "quorum", summary: "Shows the leader, voters and observers of the metadata quorum."),
         CommandDescription(
@@ -119,6 +121,11 @@ enum ClusterCommand {
     private static func balance(_ command: ParsedCommand) async throws -> Int32 {
         let balance = try BalanceRun(command)
         return try await ClientOptions.withOutput(command) { try await balance.run(Admin($0), $1) }
+    }
+
+    private static func traffic(_ command: ParsedCommand) async throws -> Int32 {
+        let traffic = try TrafficRun(command)
+        return try await ClientOptions.withOutput(command) { try await traffic.run($0, $1) }
     }
 
     private static func showQuorum(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {

@@ -7,9 +7,8 @@ import RecordFormat
 /// `dmq consume`: prints records.
 enum ConsumeCommand {
     static let command = Subcommand(description: description) { command in
-        var options = try ConsumeOptions(command)
-        let cluster = try ClientOptions.cluster(command)
-        options.configuration.rack = command.textIfGiven("rack") ?? cluster.properties.rack
+        let options = try ConsumeOptions(command)
+        let cluster = try ClientOptions.cluster(command, rack: command.textIfGiven("rack"))
         return try await ClientOptions.withClient(command, of: cluster) { client in
             let printer = RecordPrinter(options, client)
             var isComplete = true
@@ -103,7 +102,7 @@ struct ConsumeOptions {
     let writesJSON: Bool
     let decodes: Bool
     let formatter: RecordFormatter
-    var configuration: ConsumerConfiguration
+    let configuration: ConsumerConfiguration
     let timeoutMilliseconds: Int64
 
     init(_ command: ParsedCommand) throws(CommandLineError) {
@@ -137,9 +136,6 @@ struct ConsumeOptions {
     private static func shareGroup(_ command: ParsedCommand) throws(CommandLineError) -> String? {
         guard let group = command.textIfGiven("share") else { return nil }
         if group.isEmpty { throw .badValue(option: "--share", value: group, reason: "a group needs a name") }
-        if let rack = command.textIfGiven("rack") {
-            throw .badValue(option: "--rack", value: rack, reason: "a share group reads from the leaders")
-        }
         let others = ["group", "partition", "from", "from-beginning", "from-time", "last", "committed"]
         guard let other = others.first(where: command.has) else { return group }
         throw .badValue(

@@ -9,8 +9,8 @@ import SystemIO
 enum ProduceCommand {
     static let command = Subcommand(description: description) { command in
         var options = try ProduceOptions(command)
-        let cluster = try ClientOptions.cluster(command)
-        options.configuration.rack = try command.textIfGiven("rack") ?? cluster.properties.producerRack()
+        let cluster = try ClientOptions.cluster(command, rack: command.textIfGiven("rack"))
+        options.configuration.isRackAware = try command.has("rack") || cluster.properties.isRackAware()
         return try await ClientOptions.withClient(command, of: cluster) { client in
             try await ProduceRun(options, client).run()
             return 0

@@ -15,6 +15,7 @@ import { quotasPage } from './quotas.js';
 import { schemasPage, subjectPage } from './schemas.js';
 import { scrubPage } from './scrub.js';
 import { topicPage, topicsPage } from './topics.js';
+import { trafficPage } from './traffic.js';
 import { transactionsPage } from './transactions.js';
 import { usersPage } from './users.js';
 
@@ -29,6 +30,7 @@ const pages = [
     { path: 'brokers', name: 'Brokers', key: 'b', needs: 'Describe', run: brokersPage, one: brokerPage,
         section: 'Cluster' },
     { path: 'balance', name: 'Balance', key: 'l', needs: 'Describe', run: balancePage },
+    { path: 'traffic', name: 'Traffic', key: 'z', needs: 'Describe', run: trafficPage },
     { path: 'scrub', name: 'Scrub', key: 's', needs: 'Describe', run: scrubPage },
     { path: 'mirrors', name: 'Mirrors', key: 'm', needs: 'Describe', run: mirrorsPage },
     { path: 'rejections', name: 'Rejections', key: 'r', needs: 'Describe', run: rejectionsPage },

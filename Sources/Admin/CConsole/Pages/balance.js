@@ -3,7 +3,7 @@
 import { api, post, query } from './api.js';
 import { confirm, data, figures, h, link, note, show, table, tag } from './elements.js';
 import { topicPath } from './overview.js';
-import { bytes, bytesPerSecond, count, duration, plural } from './text.js';
+import { bytes, bytesPerSecond, count, duration, plural, sentence } from './text.js';
 
 const states = {
     balanced: ['good', 'Balanced. Nothing needs to move.'],
@@ -15,7 +15,6 @@ const states = {
 };
 const brokerKinds = { active: 'good', lost: 'error', absent: 'error', demoted: 'warning' };
 
-const sentence = (text) => text && `${text.startsWith('dmq') ? 'd' : text[0].toUpperCase()}${text.slice(1)}.`;
 const change = (now, planned) => now === planned ? now : `${now} → ${planned}`;
 const order = (name, parameters = {}) => post(`/api/v1/balance/${name}${query(parameters)}`);
 

@@ -79,3 +79,6 @@ export const bytesPerSecond = (value) => value == null ? unknown : `${bytes(valu
 
 // "RECORD_DELETED" as "record deleted".
 export const words = (code) => code.toLowerCase().replaceAll('_', ' ');
+
+// A clause of the server as a sentence.
+export const sentence = (text) => text && `${text.startsWith('dmq') ? 'd' : text[0].toUpperCase()}${text.slice(1)}.`;

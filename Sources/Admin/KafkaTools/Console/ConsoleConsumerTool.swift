@@ -108,7 +108,6 @@ struct ConsoleConsumerTool: Sendable {
         try properties.update(&result.heartbeatMilliseconds, from: "heartbeat.interval.ms")
         result.fetching.resetPosition = result.start
         result.fetching.topicMilliseconds = Int64(Int32.max)
-        result.fetching.rack = properties["client.rack"]
         result.fetching.isolation =
             try properties.choice(
                 "isolation.level", ["read_committed": .readCommitted, "read_uncommitted": .readUncommitted])

@@ -70,7 +70,7 @@ struct ConsoleProducerTool {
         result.codec = try properties.choice("compression.type", codecs) ?? result.codec
         result.isIdempotent = properties.flag("enable.idempotence")
         result.allowsDuplicates = true
-        result.rack = try ClientProperties(properties.values).producerRack()
+        result.isRackAware = try ClientProperties(properties.values).isRackAware()
         try properties.update(&result.lingerMilliseconds, from: "linger.ms")
         try properties.update(&result.batchByteCount, from: "batch.size")
         try properties.update(&result.bufferByteCount, from: "buffer.memory")

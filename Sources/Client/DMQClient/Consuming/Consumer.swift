@@ -30,6 +30,8 @@ public final class Consumer: @unchecked Sendable {
         throws(ClientError)
     {
         try configuration.check()
+        var configuration = configuration
+        configuration.rack = configuration.rack ?? client.configuration.rack
         self.client = client
         self.configuration = configuration
         queue = FetchQueue(limit: max(configuration.prefetchByteCount, 1))

@@ -25,6 +25,7 @@ public struct ConsumerConfiguration: Sendable {
     public var isolation = IsolationLevel.readUncommitted
     /// The rack or zone of the client (`client.rack`). If the brokers have a `replica.selector.class`,
     /// records come from the replica in this rack, otherwise from the leader.
+    /// Nil: `ClientConfiguration.rack`.
     public var rack: String?
     /// A broker responds to a fetch when it has this size, or after `waitMilliseconds`.
     public var minimumByteCount = 1

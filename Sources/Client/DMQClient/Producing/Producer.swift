@@ -20,9 +20,11 @@ public final class Producer: @unchecked Sendable {
         throws(ClientError)
     {
         try configuration.check()
+        let rack = try configuration.preferredRack(of: client.configuration)
         self.client = client
         self.configuration = configuration
-        accumulator = RecordAccumulator(configuration, client.core.lane.timeSource, seed: SystemRandom.seed())
+        accumulator = RecordAccumulator(
+            configuration, client.core.lane.timeSource, seed: SystemRandom.seed(), rack: rack)
         sender = ProduceSender(client.core, configuration, accumulator)
         let sender = self.sender
         if !client.core.lane.submit({ sender.start() }) { throw .closed }

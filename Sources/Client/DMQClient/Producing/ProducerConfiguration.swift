@@ -49,15 +49,24 @@ public struct ProducerConfiguration: Sendable {
     /// Chooses the partition of each record that is sent without one; a result of nil leaves the choice to
     /// the producer. Called in the task that sends, and again for a record that has found the buffer full.
     public var partitioner: (@Sendable (PartitionerInput) -> Int32?)?
-    /// Keeps records without a key or a partition in this rack or zone: they go to the partitions that are
-    /// led there, or to all if there is none (`client.rack` with `partitioner.rack.aware`, KIP-1123).
-    public var rack: String?
+    /// Sends records without a key or a partition to the partitions that are led in
+    /// `ClientConfiguration.rack`, or to all if there is none (`partitioner.rack.aware`, KIP-1123).
+    public var isRackAware = false
     /// How long to wait for a topic that the broker does not know.
     public var topicMilliseconds: Int64 = 60_000
 
     public init() {}
 
     var usesIdempotence: Bool { isIdempotent ?? (acknowledgement == .all) }
+
+    /// The rack in which records without a key stay.
+    func preferredRack(of client: ClientConfiguration) throws(ClientError) -> String? {
+        guard isRackAware else { return nil }
+        if let rack = client.rack, !rack.isEmpty { return rack }
+        throw .configuration(
+            setting: "partitioner.rack.aware", value: "true",
+            reason: "it needs the client's rack (client.rack)")
+    }
 
     /// - Throws: if settings are invalid or contradict each other.
     func check() throws(ClientError) {
@@ -83,9 +92,6 @@ public struct ProducerConfiguration: Sendable {
             throw .configuration(
                 setting: "linger", value: "\(lingerMilliseconds) ms",
                 reason: "0 up to the delivery time-out (\(deliveryMilliseconds) ms) are possible")
-        }
-        if let rack, rack.allSatisfy(\.isWhitespace) {
-            throw .configuration(setting: "rack", value: rack, reason: "a rack needs a name")
         }
         if !codec.isAvailable {
             throw .configuration(

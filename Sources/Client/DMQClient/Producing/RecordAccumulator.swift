@@ -35,6 +35,8 @@ final class RecordAccumulator: @unchecked Sendable {
     let memory: BufferPool
     private let lock = HandLock()
     private let configuration: ProducerConfiguration
+    /// Where records without a key stay if they can.
+    private let rack: String?
     private let clock: any TimeSource
     private var topics: NameDictionary<Topic> = [:]
     private var lastTopic: Topic?
@@ -59,7 +61,8 @@ final class RecordAccumulator: @unchecked Sendable {
     /// Maximum of builders kept for reuse.
     private static let keptBuilders = 64
 
-    init(_ configuration: ProducerConfiguration, _ clock: any TimeSource, seed: UInt64) {
+    init(_ configuration: ProducerConfiguration, _ clock: any TimeSource, seed: UInt64, rack: String? = nil) {
+        self.rack = rack
         self.configuration = configuration
         self.clock = clock
         memory = BufferPool(
@@ -323,7 +326,7 @@ final class RecordAccumulator: @unchecked Sendable {
     /// - Parameter racks: of the live brokers.
     func learn(_ description: TopicDescription, racks: [Int32: String]) {
         var near: [Int32] = []
-        if let rack = configuration.rack {
+        if let rack {
             for partition in description.partitions {
                 guard let leader = partition.leader, let place = racks[leader] else { continue }
                 if place == rack { near.append(partition.partition) }
@@ -340,7 +343,7 @@ final class RecordAccumulator: @unchecked Sendable {
             topic.available = description.partitions.filter { $0.leader != nil }.map(\.partition)
             topic.choices = near.isEmpty ? topic.available : near
             // A slow producer would otherwise stay for long with a partition that has left the choices.
-            if configuration.rack != nil, !topic.choices.contains(Int32(topic.sticky)) { topic.sticky = -1 }
+            if rack != nil, !topic.choices.contains(Int32(topic.sticky)) { topic.sticky = -1 }
             if !topic.queues.isEmpty { topics[description.name] = topic }
         }
     }
