@@ -8,7 +8,8 @@ import RecordFormat
 enum ConsumeCommand {
     static let command = Subcommand(description: description) { command in
         let options = try ConsumeOptions(command)
-        return try await ClientOptions.withClient(command) { client in
+        let cluster = try ClientOptions.cluster(command, rack: command.textIfGiven("rack"))
+        return try await ClientOptions.withClient(command, of: cluster) { client in
             let printer = RecordPrinter(options, client)
             var isComplete = true
             if let group = options.shareGroup {
@@ -58,6 +59,9 @@ enum ConsumeCommand {
             CommandOption(
                 "committed", aliases: ["read-committed"], .flag,
                 summary: "skip records of open and aborted transactions"),
+            CommandOption(
+                "rack", .text, placeholder: "RACK",
+                summary: "read from the replicas in this rack, if it has any [client.rack]"),
             CommandOption("decode", .flag, summary: "print keys and values that have a schema ID as JSON"),
             CommandOption("no-checksums", .flag, summary: "do not verify the checksums of batches"),
         ],
