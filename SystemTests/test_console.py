@@ -8,6 +8,7 @@ from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, SECURED, liste
 from mirror_sites import Site, mirrored
 from queue_commands import SMALL, Queue
 from queue_jobs import Jobs
+from racked_cluster import RACKS, RackedCluster
 from rest_client import Rest, basic
 from scripts.streams_members import StreamsMember, counting
 from scripts.waiting import eventually
@@ -113,6 +114,17 @@ def test_a_mirror_shows_its_lag(system):
 @pytest.mark.seconds(60)
 def test_pages_stay_true_while_three_brokers_fail_in_turn(system):
     system.scenario("console_outage.py")
+
+
+@pytest.mark.seconds(6)
+def test_the_traffic_between_racks_is_shown_with_advice_and_missing_brokers(system):
+    cluster = RackedCluster(system)
+    cluster.create("logs")
+    cluster.write("logs", f"-X client.rack={RACKS[3]}")
+    cluster.run("consume logs -e")
+    cluster.stop(2)
+    cluster.wait_offline(2)
+    system.script("console_traffic.py", cluster.addresses[1], RACKS[3], system.folder)
 
 
 @pytest.mark.seconds(8)

@@ -42,6 +42,7 @@ STEPS = [
     ("describe cluster", "", "Brokers online", []),
     (None, "acls", "User:bob", []),
     (None, "balance", "Broker 1", []),
+    (None, "traffic", "broker.rack=ZONE", []),
     (None, "scrub", "Scrub", []),
     ("alter cluster", "users", "There are no SCRAM users", ["Create user"]),
 ]

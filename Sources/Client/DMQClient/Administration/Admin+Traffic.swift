@@ -1,9 +1,9 @@
-package import KafkaProtocol
+public import KafkaProtocol
 
 // For `dmq cluster traffic`.
 extension Admin {
     /// The bytes that each of the brokers has exchanged with each rack since its start.
-    package func describeTraffic(
+    @_spi(Commands) public func describeTraffic(
         atBrokers ids: [Int32]
     ) async -> [(broker: Int32, answer: Result<DescribeTrafficResponse, ClientError>)] {
         // Brokers answer from memory, so one that hangs need not get the whole time-out.
@@ -19,7 +19,7 @@ extension Admin {
     }
 
     /// The settings of several topics, each with its own error code.
-    package func describeTopicSettings(
+    @_spi(Commands) public func describeTopicSettings(
         _ request: DescribeConfigsRequest, at broker: Int32
     ) async throws(ClientError) -> DescribeConfigsResponse {
         try await ask(request, to: .node(broker)) { response, _ in response }
