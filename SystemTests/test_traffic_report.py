@@ -16,7 +16,7 @@ WRITTEN = pytest.approx(200 * RECORD_BYTES, rel=0.1)
 
 
 def led_by(cluster, node):
-    return {one["partitionId"] for one in cluster.partitions("logs") if one["leader"] == node}
+    return {one["id"] for one in cluster.partitions("logs") if one["leader"] == node}
 
 
 def advice(report):
@@ -65,7 +65,7 @@ def test_records_without_keys_stay_in_the_rack_while_it_has_a_leader(system):
         cluster.stop(2)
         eventually(lambda: next_partitions() == everywhere)
         cluster.start(2)
-        eventually(lambda: cluster.dmq("topic", "elect", "logs", status=None) and led_by(cluster, 2))
+        eventually(lambda: cluster.dmq("topic", "elect-leaders", "logs", status=None) and led_by(cluster, 2))
         eventually(lambda: next_partitions() == near)
     assert producer.returncode == 0
 
