@@ -204,7 +204,7 @@ def main():
     parser.add_argument("--directory", required=True)
     parser.add_argument("--rewrite", action="store_true")
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, ["dmq.lanes=2"], 2)
+    cluster = Cluster(options.program, options.directory, ["dmq.lanes=2", "broker.rack=a"], 2)
     for broker in cluster.brokers:
         broker.command[2:4] = [
             "--set", f"listeners=PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0",

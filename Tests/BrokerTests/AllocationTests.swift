@@ -51,6 +51,24 @@ struct AllocationTests {
         node.stop()
     }
 
+    @Test("Finding the client's rack adds no allocation to a request")
+    func racks() throws {
+        try #require(dmq_allocation_counting() == 1)
+        func count(_ settings: [(String, String)]) throws -> Double {
+            let node = try TestNode(settings + [("dmq.ack.durability", "page-cache")])
+            defer { node.stop() }
+            let client = try node.client()
+            try client.metadata(["events"])
+            return try allocations(node) { (number: Int) throws in
+                try client.produce("events", TestBatches.batch(count: 1))
+                _ = try client.fetch(BrokerClient.fetch("events", [(0, Int64(number))]))
+            }
+        }
+        let plain = try count([])
+        let placed = try count([("broker.rack", "a"), ("dmq.client.racks", "127.0.0.0/8=b")])
+        #expect(placed < plain + 1.5)
+    }
+
     @Test("A fetch request of one partition allocates little")
     func fetch() throws {
         try #require(dmq_allocation_counting() == 1)

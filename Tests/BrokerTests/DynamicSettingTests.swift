@@ -74,6 +74,10 @@ struct DynamicSettingTests {
         "dmq.balancer.load.window.ms": Values("100000", "200000"),
         "dmq.balancer.stall.ms": Values("1000", "2000"), "dmq.balancer.copies.per.broker": Values("1", "2"),
         "dmq.balancer.min.bytes.per.second": Values("1000", "2000"),
+        "dmq.client.racks": Values("10.0.0.0/8=a", "10.0.0.0/8=b"),
+        "replica.selector.class": Values(
+            "org.apache.kafka.common.replica.LeaderSelector", "org.apache.kafka.common.replica.LeaderSelector"
+        ),
         "dmq.scrub.interval.ms": Values("1000000", "2000000"),
     ]
 
@@ -130,6 +134,7 @@ struct DynamicSettingTests {
                     lines.append("in sync \(leader.assignment.minimumInSyncReplicas)")
                 }
             }
+            lines.append("racks \(core.racks.selector) \(core.racks.table.racks)")
             lines.append("streams \(core.replicas.settings.usesStreams)")
             let throttles = core.replicas.throttles
             lines.append("replication \(throttles.leader.rate ?? -1) \(throttles.follower.rate ?? -1)")

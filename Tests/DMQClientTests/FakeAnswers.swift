@@ -265,7 +265,7 @@ struct FakeAnswers {
                             topic: place.topic, topicID: state.ids[place.topic] ?? .none,
                             partitions: [
                                 .init(
-                                    partitionIndex: place.partition, highWatermark: .zero,
+                                    partitionIndex: place.partition, highWatermark: state.redirectedEnd,
                                     preferredReadReplica: closest, records: .inline([]))
                             ])
                     })

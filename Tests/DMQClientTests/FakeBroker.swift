@@ -77,6 +77,8 @@ final class FakeBroker: @unchecked Sendable {
         var hint: (leader: Int32, epoch: Int32)?
         /// The replica that clients with a rack read from; nil: the leader.
         var closestReplica: Int32?
+        /// The high watermark with which the leader names that replica.
+        var redirectedEnd = Offset.zero
         /// What the metadata says of the leader; nil for the truth.
         var staleLeader: (leader: Int32, epoch: Int32)?
         /// How long a SASL session lasts; 0: without an end.

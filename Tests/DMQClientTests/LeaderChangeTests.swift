@@ -128,7 +128,7 @@ import Testing
         let first = try FakeBroker(topics: ["t": 1])
         let second = try FakeBroker(nodeID: 2, cluster: first)
         let place = TopicPartition(topic: "t", partition: 0)
-        first.state.withLock { $0.closestReplica = 2 }
+        first.state.withLock { ($0.closestReplica, $0.redirectedEnd) = (2, Offset(5)) }
         func append(_ value: String) throws {
             try first.append("t", 0, [Record(offset: .zero, timestamp: Timestamp(1), value: bytes(value))])
         }
@@ -141,6 +141,9 @@ import Testing
             var reading = consumer.records.makeAsyncIterator()
             // The leader sends no records while there is a closer replica.
             #expect(text(try await reading.next()?.value) == "a")
+            // The follower knows of one record, which does not undo what the leader has said.
+            let lag = try await consumer.lag()[place] ?? 0
+            #expect(lag >= 4)
             first.state.withLock { $0.closestReplica = nil }
             try append("b")
             #expect(text(try await reading.next()?.value) == "b")

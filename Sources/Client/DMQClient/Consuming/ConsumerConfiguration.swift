@@ -23,8 +23,8 @@ public enum StartPosition: Hashable, Sendable {
 /// Settings of a consumer. Sizes are in bytes, times in milliseconds.
 public struct ConsumerConfiguration: Sendable {
     public var isolation = IsolationLevel.readUncommitted
-    /// The rack or zone of the client (`client.rack`). If the brokers have a `replica.selector.class`,
-    /// records come from the replica in this rack, otherwise from the leader.
+    /// The rack or zone of the client (`client.rack`). Records come from the replica in this rack if the
+    /// brokers' `replica.selector.class` allows it, as it does in new clusters.
     /// Nil: `ClientConfiguration.rack`.
     public var rack: String?
     /// A broker responds to a fetch when it has this size, or after `waitMilliseconds`.
