@@ -993,6 +993,22 @@ public enum TracksDemotionsField {
     }
 }
 
+/// In `DescribeConfigsResponse`: With the unreadable settings: a line for each topic whose dmq.leader.rack
+/// no broker has.
+public enum UnknownLeaderRacksField {
+    public static let tag: UInt32 = 10004
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `ScrubResponse.Node`: A line for each safeguard that the node does not apply.
 public enum UnmetSafeguardsField {
     public static let tag: UInt32 = 10050
@@ -1053,6 +1069,22 @@ public enum UnreadableSettingsQuestionField {
     /// Whether the field is present.
     public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
         fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `DescribeConfigsResponse`: With the unreadable settings: a line for each topic that lacks replicas in
+/// its dmq.leader.rack.
+public enum UnusedLeaderRacksField {
+    public static let tag: UInt32 = 10005
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
     }
 }
 
