@@ -54,7 +54,7 @@ private let filesWithPackageMembers = [
     "SharedSort.swift", "ByteComparison.swift",
     // Only the commands use these members, which would otherwise join the client's public interface for good.
     "FetchedRecords.swift", "UncertainOutcomes.swift", "Admin+Mirrors.swift", "Admin+Scrub.swift",
-    "Admin+UnreadableSettings.swift", "Admin+Transactions.swift", "Admin+Contacts.swift",
+    "Admin+StoredSettings.swift", "Admin+Transactions.swift", "Admin+Contacts.swift",
     "ClientError.swift", "Admin+SchemaRegistry.swift", "ClientProperties.swift",
 ]
 

@@ -37,12 +37,9 @@ struct ClusterExamination {
         facts.addZooKeeper(try call.node().settings.text(Finding.zooKeeperSetting))
         let balance = try Self.balance(call, leader: quorum.leaderID, registered).map(BalanceStatus.init)
         let mirrors = (try? call.ask(ManageMirrorRequest(), version: 0))?.mirrors ?? []
-        var question = DescribeConfigsRequest(resources: [])
-        question.unknownTaggedFields = [UnreadableSettingsQuestionField.make()]
-        let unreadable = UnreadableSettingsField.text(
-            in: (try? call.ask(question, version: 4))?.unknownTaggedFields ?? [])
+        let settings = (try? call.ask(SettingProblems.request, version: 4)).map(SettingProblems.init)
         facts.addServices(
-            balance: balance, unreadableSettings: unreadable, mirrors: mirrors,
+            balance: balance, settings: settings, mirrors: mirrors,
             groups: try Self.groups(call, except: found.missing + unreachable))
         facts.integrity = try ScrubEndpoints.ask(.describe, except: found.missing + unreachable, call).reports
         let damaged = facts.integrity.flatMap(\.damage).map(\.partition.topic)

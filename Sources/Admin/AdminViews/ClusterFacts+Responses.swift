@@ -28,7 +28,7 @@ extension ClusterFacts {
 
     /// Adds the problems that the balancer, the stored settings, the mirrors and the groups report.
     public mutating func addServices(
-        balance: BalanceStatus?, unreadableSettings: String?, mirrors: [ManageMirrorResponse.Status],
+        balance: BalanceStatus?, settings: SettingProblems?, mirrors: [ManageMirrorResponse.Status],
         groups: GroupProblems
     ) {
         standings += (balance?.brokers ?? []).filter { brokers.contains($0.id) }.compactMap {
@@ -38,7 +38,9 @@ extension ClusterFacts {
         blockers += (balance?.blockers ?? []).compactMap {
             Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
         }
-        if let finding = Finding.ofUnreadableSettings(unreadableSettings) { blockers.append(finding) }
+        if let finding = Finding.ofUnreadableSettings(settings?.unreadable) { blockers.append(finding) }
+        blockers += Finding.ofLeaderRacks(
+            unknown: settings?.unknownLeaderRacks, unused: settings?.unusedLeaderRacks)
         blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
         blockers += Finding.ofQueues(groups.queues) + Finding.ofUnreadyGroups(groups.unready)
     }

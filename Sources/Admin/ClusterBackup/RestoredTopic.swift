@@ -69,10 +69,13 @@ struct RestoredTopic {
     func prepare(_ ends: [Offset]?, _ target: RestoreTarget, warn: (String) -> Void) async throws -> State {
         let temporary = Self.temporarySettings(target.timestampLimits)
         guard let ends else {
+            // The rack decides where the replicas go; set later, it would have them copied.
+            let rack: [(name: String, value: String)] =
+                topic.settings.filter { $0.name == TopicSettings.leaderRack.name }.map { ($0.name, $0.value) }
             try await target.createTopic(
                 topic.name, partitionCount: Int32(topic.partitions.count),
-                replicationFactor: topic.replicationFactor, settings: temporary + tieringSettings, admin,
-                warn: warn)
+                replicationFactor: topic.replicationFactor, settings: temporary + tieringSettings + rack,
+                admin, warn: warn)
             return .open
         }
         let changed = try await changedSettings()

@@ -68,7 +68,10 @@ public struct BrokerDrain: Sendable {
         wasCordoned = cordoned.contains(broker)
         let own = topics.flatMap(\.partitions).filter { $0.leader != nil && $0.replicas.contains(broker) }
         awaitedBrokers = Set(own.flatMap(\.offlineReplicas)).subtracting([broker]).sorted()
-        let plan = DrainPlan(emptying: broker, onto: replacement, partitions, racks: racks)
+        let affected = topics.filter { [$0].replicaCount(on: broker) > 0 }.map(\.name)
+        let leaderRacks = try await admin.leaderRacks(of: affected, among: brokers)
+        let plan = DrainPlan(
+            emptying: broker, onto: replacement, partitions, racks: racks, leaderRacks: leaderRacks)
         let order = BalanceOrder.drain(broker: broker, replacement: replacement)
         let preview = registration == nil ? nil : try await Self.preview(order, admin)
         self.plan = plan

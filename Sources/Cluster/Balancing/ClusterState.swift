@@ -78,10 +78,13 @@ public struct TopicState: Sendable {
     public var name: String
     /// By their numbers.
     public var partitions: [PartitionState]
+    /// The rack that the topic prefers for its leaders.
+    public var leaderRack: String?
 
-    public init(name: String, partitions: [PartitionState]) {
+    public init(name: String, partitions: [PartitionState], leaderRack: String? = nil) {
         self.name = name
         self.partitions = partitions
+        self.leaderRack = leaderRack
     }
 }
 

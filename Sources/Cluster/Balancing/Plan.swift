@@ -55,6 +55,8 @@ public enum MoveReason: String, CaseIterable, Sendable {
     case drain
     /// A log directory is filling up.
     case diskSpace = "disk-space"
+    /// No replica is in the rack that the topic prefers for its leaders.
+    case leaderRack = "leader-rack"
     /// A broker has fewer replicas than its share, as a new one has.
     case newBroker = "new-broker"
     case leaderTraffic = "leader-traffic"

@@ -5,6 +5,7 @@
 /// | `Evacuation` of lost disks, lost and drained brokers | copy | lost brokers: that few are absent |
 /// | `RackRepair` | copy | a calm cluster |
 /// | `DiskRelief` | other directory, else copy | |
+/// | `LeaderRackRepair` | copy | a calm cluster |
 /// | `Filling` of new brokers | copy | a calm cluster |
 /// | `LoadSpreading` | other leader, other lane, else copy | that too, all load reports, and the above |
 /// | `CountSpreading` | other leader; copy | the same |
@@ -32,6 +33,7 @@ public enum Planner {
     }
 
     private static func balance(_ layout: inout Layout, _ options: PlanOptions) {
+        LeaderRackRepair.plan(&layout)
         layout.setBands()
         Filling.plan(&layout)
         // Copies take leaderships along. What is left to even out shows when the last of them has begun.

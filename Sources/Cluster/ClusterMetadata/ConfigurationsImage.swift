@@ -38,6 +38,8 @@ public struct ConfigurationsImage: Equatable, Sendable {
     private var values: [ConfigurationResource: [String: String]] = [:]
     /// The settings of resource types that this release does not know, kept so that snapshots preserve them.
     private var foreign: [ForeignResource: [String: String]] = [:]
+    /// The topics that prefer a rack, by name. With this index, clusters that have none search for none.
+    public private(set) var leaderRacks: NameDictionary<LeaderRack> = [:]
 
     private struct ForeignResource: Hashable {
         let type: Int8
@@ -68,6 +70,9 @@ public struct ConfigurationsImage: Equatable, Sendable {
         let resource = ConfigurationResource(type, name)
         values[resource, default: [:]][record.name] = record.value
         if values[resource]?.isEmpty ?? false { values[resource] = nil }
+        if type == .topic, record.name == LeaderRack.setting {
+            leaderRacks[name] = LeaderRack(stored: record.value)
+        }
         return resource
     }
 
@@ -78,7 +83,10 @@ public struct ConfigurationsImage: Equatable, Sendable {
         String(String.UnicodeScalarView(stored.unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }))
     }
 
-    mutating func remove(_ resource: ConfigurationResource) { values[resource] = nil }
+    mutating func remove(_ resource: ConfigurationResource) {
+        values[resource] = nil
+        if resource.type == .topic { leaderRacks[resource.name] = nil }
+    }
 
     /// Appends the records that recreate these settings, in a deterministic order, for a snapshot.
     func appendRecords(to records: inout [MetadataRecord]) {

@@ -35,9 +35,10 @@ public struct DrainPlan: Sendable {
     ///   - broker: the broker that loses its replicas.
     ///   - replacement: gets each replica that it does not have yet.
     ///   - racks: the racks of brokers that accept replicas; empty for a broker without one.
+    ///   - leaderRacks: `dmq.leader.rack` by topic.
     public init(
         emptying broker: Int32, onto replacement: Int32? = nil, _ partitions: [Partition],
-        racks: [Int32: String]
+        racks: [Int32: String], leaderRacks: [String: String] = [:]
     ) {
         var choice = ReplicaChoice(racks, besides: broker, replicas: partitions.flatMap(\.target))
         for partition in partitions where partition.replicas.contains(broker) {
@@ -47,7 +48,9 @@ public struct DrainPlan: Sendable {
                 leaderless.append(partition.place)
             } else if let replacement, !partition.target.contains(replacement) {
                 targets[partition.place] = partition.target.map { $0 == broker ? replacement : $0 }
-            } else if let new = choice.next(besides: partition.target, leaving: broker) {
+            } else if let new = choice.next(
+                besides: partition.target, leaving: broker, leaderRack: leaderRacks[partition.place.topic])
+            {
                 targets[partition.place] = partition.target.map { $0 == broker ? new : $0 }
             } else {
                 stuck.append(partition.place)

@@ -12,6 +12,23 @@ extension Finding {
         return finding
     }
 
+    /// Topics whose leaders cannot be in `dmq.leader.rack`. They work as before, so this is only advice.
+    /// - Parameters:
+    ///   - unknown: a line for each topic whose rack no broker has.
+    ///   - unused: a line for each topic that lacks replicas in its rack.
+    public static func ofLeaderRacks(unknown: String?, unused: String?) -> [Finding] {
+        func advice(_ text: String, _ lines: String?, remedy: String) -> [Finding] {
+            guard let names = lines?.split(separator: "\n"), !names.isEmpty else { return [] }
+            return [Finding(.advice, .partitions, "\(text): \(shortList(names, limit: 5))", remedy: remedy)]
+        }
+        return advice(
+            "dmq.leader.rack names a rack that no broker has", unknown,
+            remedy: "dmq topic alter TOPIC --set dmq.leader.rack=RACK")
+            + advice(
+                "partitions have no replica in their dmq.leader.rack", unused,
+                remedy: "dmq cluster balance --run")
+    }
+
     /// The node runs with settings that would stop a new one; nil if it has none.
     static func ofUnmetSafeguards(_ report: NodeIntegrity) -> Finding? {
         guard let lines = report.unmetSafeguards else { return nil }

@@ -17,29 +17,43 @@ public struct ReplicaChoice {
     }
 
     /// The broker for another replica of a partition; nil if all have one.
-    /// - Parameter leaving: a replica that the new one replaces.
-    mutating func next(besides replicas: [Int32], leaving: Int32? = nil) -> Int32? {
+    /// - Parameters:
+    ///   - leaving: a replica that the new one replaces.
+    ///   - leaderRack: gets the replica if it has none.
+    mutating func next(besides replicas: [Int32], leaving: Int32? = nil, leaderRack: String?) -> Int32? {
         let taken = NameSet(replicas.filter { $0 != leaving }.compactMap { racks[$0] }.filter { !$0.isEmpty })
-        func isInTakenRack(_ broker: Int32) -> Int { racks[broker].map(taken.contains) ?? false ? 1 : 0 }
+        func drawback(_ broker: Int32) -> Int {
+            if racks[broker].map(taken.contains) ?? false { return 2 }
+            return isIn(leaderRack, broker) ? 0 : 1
+        }
         let chosen = counts.filter { !replicas.contains($0.key) }.min { left, right in
-            (isInTakenRack(left.key), left.value, left.key) < (
-                isInTakenRack(right.key), right.value, right.key
-            )
+            (drawback(left.key), left.value, left.key) < (drawback(right.key), right.value, right.key)
         }?.key
         if let chosen { counts[chosen]? += 1 }
         return chosen
     }
 
+    private func isIn(_ rack: String?, _ broker: Int32) -> Bool {
+        guard let rack, let own = racks[broker] else { return false }
+        return own == rack
+    }
+
     /// The replicas of a partition with another replication factor; fewer if there are not enough brokers.
-    /// A leader among them stays, and replicas that are not in sync are removed first.
+    /// A leader among them stays, and replicas that are not in sync are removed first. An in-sync replica in
+    /// `leaderRack` stays even rather than a leader outside it.
     public mutating func resize(
-        _ replicas: [Int32], to count: Int, leader: Int32?, inSync: [Int32]
+        _ replicas: [Int32], to count: Int, leader: Int32?, inSync: [Int32], leaderRack: String? = nil
     ) -> [Int32] {
         var result = replicas
-        while result.count < count, let new = next(besides: result) { result.append(new) }
+        while result.count < count, let new = next(besides: result, leaderRack: leaderRack) {
+            result.append(new)
+        }
+        let inRack = replicas.filter { isIn(leaderRack, $0) && inSync.contains($0) }
+        let kept = inRack.first { $0 == leader } ?? inRack.first ?? leader
         while result.count > count {
             let lagging = result.lastIndex { $0 != leader && !inSync.contains($0) }
-            guard let index = lagging ?? result.lastIndex(where: { $0 != leader }) else { break }
+            let follower = result.lastIndex { $0 != leader && $0 != kept }
+            guard let index = lagging ?? follower ?? result.lastIndex(where: { $0 != kept }) else { break }
             result.remove(at: index)
         }
         return result

@@ -19,6 +19,8 @@ public struct ReplicaPlacer {
         var allLeaders: Int
         var allReplicas: Int
         let replicaLimit: Int
+        /// Whether the current topic wants its leaders here.
+        var isFavoured = false
     }
 
     /// Counts over the current topic's partitions that one broker leads.
@@ -33,6 +35,7 @@ public struct ReplicaPlacer {
     private typealias Key = (Int, Int, Int, Int, Int, UInt64)
 
     private var places: [Place]
+    private var hasFavourites = false
     /// By the position of the leader in `places`.
     private var followers: [Int: Followers] = [:]
 
@@ -79,11 +82,15 @@ public struct ReplicaPlacer {
 
     /// Starts placing for another topic. Resets the per-topic counts, so that each topic is balanced by
     /// itself.
-    /// - Parameter existing: the replicas of each partition that the topic already has.
-    public mutating func beginTopic(_ existing: [[Int32]] = []) {
+    /// - Parameters:
+    ///   - existing: the replicas of each partition that the topic already has.
+    ///   - leaders: each partition gets one of these brokers as its preferred leader, if one has room.
+    public mutating func beginTopic(_ existing: [[Int32]] = [], leaders: Set<Int32>? = nil) {
+        hasFavourites = leaders != nil
         for index in places.indices {
             places[index].topicLeaders = 0
             places[index].topicReplicas = 0
+            places[index].isFavoured = leaders?.contains(places[index].id) ?? false
         }
         followers = [:]
         for replicas in existing { count(replicas, inTopic: 1, inAll: 0) }
@@ -128,15 +135,17 @@ public struct ReplicaPlacer {
 
     private func bestPlace(after chosen: [Int32], in racks: [Int]) -> Int? {
         let shared = chosen.first.flatMap(position).flatMap { followers[$0]?.counts } ?? []
+        let lacksLeader = hasFavourites && !places.contains { $0.isFavoured && chosen.contains($0.id) }
         var best: Int?
         var bestKey: Key = (.max, 0, 0, 0, 0, 0)
         for index in places.indices {
             let place = places[index]
             // A full broker wins over a second replica in a rack, so that the controller refuses the
             // partition.
-            var drawbacks = place.allReplicas >= place.replicaLimit ? 1 : 0
-            if racks.contains(place.rack) { drawbacks += 2 }
-            if place.isInactive { drawbacks += 4 }
+            var drawbacks = place.allReplicas >= place.replicaLimit ? 2 : 0
+            if lacksLeader, !place.isFavoured { drawbacks += 1 }
+            if racks.contains(place.rack) { drawbacks += 4 }
+            if place.isInactive { drawbacks += 8 }
             let first = chosen.isEmpty ? place.topicLeaders : shared.isEmpty ? 0 : shared[index]
             let leaders = chosen.isEmpty ? place.allLeaders : 0
             let key: Key = (drawbacks, first, place.topicReplicas, leaders, place.allReplicas, place.rank)
@@ -180,6 +189,7 @@ public struct ReplicaPlacer {
 
     private func leaderKey(_ replica: Int32) -> (Int, Int, Int, UInt64) {
         guard let place = position(of: replica).map({ places[$0] }) else { return (.max, 0, 0, 0) }
-        return (place.isInactive ? 1 : 0, place.topicLeaders, place.allLeaders, place.rank)
+        let drawback = place.isInactive ? 2 : place.isFavoured ? 0 : 1
+        return (drawback, place.topicLeaders, place.allLeaders, place.rank)
     }
 }

@@ -42,7 +42,7 @@ extension ClusterHealth.Report {
         facts.addDirectories(directories, reserves: reserves)
         facts.addZooKeeper(zooKeeper)
         facts.addServices(
-            balance: balance, unreadableSettings: unreadableSettings, mirrors: mirrors,
+            balance: balance, settings: settingProblems, mirrors: mirrors,
             groups: groupProblems)
         return facts
     }

@@ -34,7 +34,7 @@ struct ClusterHealth {
         /// `zookeeper.connect` of a cluster's only broker.
         var zooKeeper: String?
         /// A line for each stored setting whose value cannot be read.
-        var unreadableSettings: String?
+        var settingProblems: SettingProblems?
         var groupProblems = GroupProblems()
         /// Levels by the names of the features.
         var features: [String: Int16] = [:]
@@ -214,14 +214,14 @@ extension ClusterHealth.Report {
         async let ongoing = quorum == nil ? nil : try? last.listReassignments()
         async let answers = try? last.describeLogDirectories()
         async let values = last.values(of: Self.reserveSetting, atBrokers: online)
-        async let unreadable = try? last.unreadableSettings()
+        async let stored = try? last.settingProblems()
         async let levels = try? last.describeFeatures()
         let (hasController, described) = (quorum != nil, topics)
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
         async let mirroring = try? last.manageMirror(ManageMirrorRequest())
         async let electable = Self.candidates(in: described, last)
 
-        unreadableSettings = await unreadable
+        settingProblems = await stored
         replication = await followers
         balance = await balancing
         mirrors = await mirroring ?? []

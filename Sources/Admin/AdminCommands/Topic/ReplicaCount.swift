@@ -14,10 +14,11 @@ struct ReplicaCount {
     ///   - topics: all topics of the cluster.
     ///   - settled: the replicas after the moves in progress, during which a partition has more.
     ///   - racks: the racks of brokers that accept replicas; empty for a broker without one.
+    ///   - leaderRacks: `dmq.leader.rack` by topic.
     init(
         _ count: Int, of names: NameSet, _ topics: [TopicDescription],
         settled: [TopicPartition: [Int32]] = [:],
-        racks: [Int32: String]
+        racks: [Int32: String], leaderRacks: [String: String] = [:]
     ) {
         var choice = ReplicaChoice(racks, replicas: topics.flatMap(\.partitions).flatMap(\.replicas))
         for topic in topics.sorted(by: { $0.name < $1.name }) where names.contains(topic.name) {
@@ -27,7 +28,8 @@ struct ReplicaCount {
                 if replicas.count == count { continue }
                 targets[place] = choice.resize(
                     replicas, to: count, leader: partition.leader,
-                    inSync: partition.inSyncReplicas.filter { !partition.incompleteReplicas.contains($0) })
+                    inSync: partition.inSyncReplicas.filter { !partition.incompleteReplicas.contains($0) },
+                    leaderRack: leaderRacks[topic.name])
             }
         }
     }
@@ -51,7 +53,9 @@ struct ReplicaCount {
         let placement = try await SettledPlacement(
             of: found.filter { named.contains($0.name) }, admin, needsMoves: !isDryRun)
         let settled = Dictionary(uniqueKeysWithValues: placement.partitions.map { ($0.place, $0.target) })
-        let plan = ReplicaCount(count, of: named, found, settled: settled, racks: open)
+        let leaderRacks = try await admin.leaderRacks(of: names, among: brokers)
+        let plan = ReplicaCount(
+            count, of: named, found, settled: settled, racks: open, leaderRacks: leaderRacks)
         for (partition, replicas) in plan.targets where replicas.count < count {
             failures[partition.topic] = CommandFailure(
                 "\(partition.topic) cannot have \(count) replicas: \(open.count) brokers accept replicas")

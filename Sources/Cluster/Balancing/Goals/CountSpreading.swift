@@ -9,9 +9,10 @@ enum CountSpreading {
     }
 
     static func planLeaders(_ layout: inout Layout) {
+        let shares = LeaderShares(layout)
         for topic in layout.topics.indices where layout.topics[topic].count > 1 {
             spreadLeaders(of: layout.topics[topic], &layout) { broker, layout in
-                layout.leaderCount(of: topic, on: broker)
+                shares.count(of: topic, on: broker, layout)
             } isAllowed: { _, _, _, _ in
                 true
             }
@@ -19,7 +20,7 @@ enum CountSpreading {
         spreadLeaders(of: layout.partitions.indices, &layout) { broker, layout in
             layout.leaderCounts[broker]
         } isAllowed: { topic, source, target, layout in
-            layout.leaderCount(of: topic, on: source) > layout.leaderCount(of: topic, on: target)
+            shares.count(of: topic, on: source, layout) > shares.count(of: topic, on: target, layout)
         }
     }
 

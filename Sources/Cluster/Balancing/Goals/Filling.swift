@@ -164,7 +164,9 @@ struct Filling {
         for (partition, state) in layout.partitions.enumerated() where !state.isMoving {
             var (hasDonor, keepsRacks) = (false, false)
             for replica in state.replicas
-            where hasMore(layout.replicas[replica].broker, than: receiver, layout) {
+            where hasMore(layout.replicas[replica].broker, than: receiver, layout)
+                && layout.keepsLeaderRack(partition, moving: replica, to: receiver)
+            {
                 hasDonor = true
                 keepsRacks = keepsRacks || layout.keepsRackSpread(partition, moving: replica, to: receiver)
             }

@@ -18,9 +18,7 @@ enum RackRepair {
             else { continue }
 
             let state = layout.partitions[partition]
-            if !state.isFree {
-                let cause: Blocker.Cause =
-                    state.isPlacedByHand ? .placedByHand : state.leader == nil ? .noLeader : .outOfSync
+            if let cause = state.hindrance {
                 layout.block(partition, cause, .rackSpread)
                 continue
             }
@@ -36,10 +34,11 @@ enum RackRepair {
     }
 
     /// The replica that shares its rack with the most others, and their number; nil if none shares one. Of
-    /// several, the one whose broker has the most replicas.
+    /// several, the one whose broker has the most replicas; never the leader in a topic's leader rack.
     private static func mostCrowded(_ partition: Int, _ layout: Layout) -> (replica: Int, crowd: Int)? {
         var best: (replica: Int, rank: (Int, Int))?
-        for replica in layout.partitions[partition].replicas {
+        for replica in layout.partitions[partition].replicas
+        where layout.pinnedRack(partition, replica) == nil {
             let broker = layout.replicas[replica].broker
             let crowd = layout.count(inRack: layout.brokers[broker].rack, partition, besides: replica)
             let rank = (crowd, layout.replicaCounts[broker])

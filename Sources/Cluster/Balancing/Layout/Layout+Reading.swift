@@ -27,6 +27,7 @@ extension Layout {
             let start = partitions.count
             for partition in state.partitions { append(partition, of: topic, &indexes) }
             topics.append(start..<partitions.count)
+            leaderRacks.append(state.leaderRack.flatMap { racks[$0] })
         }
         count()
     }

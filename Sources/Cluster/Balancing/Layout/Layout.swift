@@ -40,6 +40,12 @@ struct Layout {
 
         /// Whether a move that can wait may choose this partition.
         var isFree: Bool { !isMoving && !isPlacedByHand && leader != nil && outOfSyncCount == 0 }
+
+        /// Why a partition that is not moving is not free.
+        var hindrance: Blocker.Cause? {
+            if isFree { return nil }
+            return isPlacedByHand ? .placedByHand : leader == nil ? .noLeader : .outOfSync
+        }
     }
 
     struct Replica {
@@ -59,6 +65,8 @@ struct Layout {
     var brokers: [Broker] = []
     /// By topic: its indexes of `partitions`.
     var topics: [Range<Int>] = []
+    /// By topic: the rack that it prefers for its leaders; nil also if no broker is there.
+    var leaderRacks: [Int?] = []
     var partitions: [Partition] = []
     var replicas: [Replica] = []
     var disks = Disks()
@@ -103,8 +111,8 @@ struct Layout {
         topicLeaders[topic, broker] ?? topics[topic].count { preferredLeader(of: $0) == broker }
     }
 
-    /// The replicas of a partition in a rack, besides one of them.
-    func count(inRack rack: Int, _ partition: Int, besides replica: Int) -> Int {
+    /// The replicas of a partition in a rack, perhaps besides one of them.
+    func count(inRack rack: Int, _ partition: Int, besides replica: Int = -1) -> Int {
         partitions[partition].replicas.count { $0 != replica && brokers[replicas[$0].broker].rack == rack }
     }
 
@@ -118,6 +126,19 @@ struct Layout {
         return count(inRack: new, partition, besides: replica) <= staying
     }
 
+    /// The topic's leader rack, if the replica is needed there: as the preferred leader, or as the only one.
+    func pinnedRack(_ partition: Int, _ replica: Int) -> Int? {
+        guard let rack = leaderRacks[partitions[partition].topic],
+            brokers[replicas[replica].broker].rack == rack
+        else { return nil }
+        let isFirst = replica == partitions[partition].replicas.lowerBound
+        return isFirst || count(inRack: rack, partition) == 1 ? rack : nil
+    }
+
+    func keepsLeaderRack(_ partition: Int, moving replica: Int, to target: Int) -> Bool {
+        pinnedRack(partition, replica).map { $0 == brokers[target].rack } ?? true
+    }
+
     /// Whether a user seems to be emptying the broker. One that has lost only a few replicas still helps
     /// racks and disks.
     func isBeingEmptied(_ broker: Int) -> Bool {
@@ -129,6 +150,7 @@ struct Layout {
     func mayCopy(_ partition: Int, _ replica: Int, to target: Int, diskLimit: Double) -> Bool {
         brokers[target].acceptsReplicas && !brokers[target].isRelieved && !holds(target, partition)
             && keepsRackSpread(partition, moving: replica, to: target)
+            && keepsLeaderRack(partition, moving: replica, to: target)
             && disks.hasRoom(on: target, for: partitions[partition].byteCount, upTo: diskLimit)
     }
 
@@ -141,21 +163,29 @@ struct Layout {
     /// Whether a replica of a free partition may take over from its preferred leader.
     func mayLead(_ partition: Int, _ replica: Int) -> Bool {
         let candidate = replicas[replica]
+        // The controller brings leaders into their rack, and would undo a move to any other.
+        if let rack = leaderRacks[partitions[partition].topic], count(inRack: rack, partition) > 0,
+            brokers[candidate.broker].rack != rack || brokers[preferredLeader(of: partition)].rack != rack
+        {
+            return false
+        }
         return partitions[partition].leader == preferredLeader(of: partition)
             && candidate.broker != preferredLeader(of: partition) && brokers[candidate.broker].acceptsLeaders
             && candidate.disk.map { disks.all[$0].mayLead } ?? true
     }
 
-    /// The best broker for a replica that has to move: in the rack with the fewest replicas of the partition,
-    /// then with the fewest of the topic, then with the fewest in all.
+    /// The best broker for a replica that has to move: in the topic's leader rack if no other replica is
+    /// there, else in the rack with the fewest replicas of the partition; then with the fewest of the topic,
+    /// then with the fewest in all.
     func bestTarget(_ partition: Int, _ replica: Int, where isAllowed: (Int) -> Bool) -> Int? {
         var best: (broker: Int, rank: (Int, Int, Int, Int))?
         let topic = partitions[partition].topic
         for broker in holders where !holds(broker, partition) {
             let rack = brokers[broker].rack
+            var crowd = count(inRack: rack, partition, besides: replica) + (rack == Self.noRack ? 1 : 0)
+            if crowd == 0, rack == leaderRacks[topic], !isBeingEmptied(broker) { crowd = -1 }
             let rank = (
-                count(inRack: rack, partition, besides: replica) + (rack == Self.noRack ? 1 : 0),
-                brokers[broker].isRelieved ? 1 : 0,
+                crowd, brokers[broker].isRelieved ? 1 : 0,
                 topicReplicas[topic, broker] ?? 0, replicaCounts[broker]
             )
             if best.map({ rank < $0.rank }) ?? true, isAllowed(broker) { best = (broker, rank) }

@@ -119,7 +119,7 @@ public struct CreatePartitions: MutatingCommand {
             replicas = try NewPartition.checked(numbered, from: present, factor: factor, image)
         } else {
             try NewPartition.checkFactor(Int16(clamping: factor), placer, image, context.policy)
-            placer.beginTopic(topic.partitions.map(\.replicas))
+            placer.beginTopic(topic, image)
             replicas = (0..<added).map { _ in placer.place(factor) }
         }
         try limit.add(replicas.joined())

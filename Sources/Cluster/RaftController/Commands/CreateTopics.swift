@@ -151,7 +151,7 @@ public struct CreateTopics: MutatingCommand {
         if let folder = TieringRules.restoredFolder(settings) {
             try TieringRules.checkUnused(folder, draft.image)
         }
-        let assignments = try assignments(topic, draft.image, &placer, context)
+        let assignments = try assignments(topic, LeaderRack(settings), draft.image, &placer, context)
         let id = context.newTopicID(draft.image.topics, mark: mark)
         var records: [MetadataRecord] = [.topic(TopicRecord(name: topic.name, topicID: id))]
         for (key, value) in settings.sorted(by: { $0.key < $1.key }) {
@@ -211,7 +211,7 @@ public struct CreateTopics: MutatingCommand {
 
     /// The replicas of each partition: the request's manual assignment after validation, or a new placement.
     private func assignments(
-        _ topic: NewTopic, _ image: MetadataImage, _ placer: inout ReplicaPlacer,
+        _ topic: NewTopic, _ rack: LeaderRack?, _ image: MetadataImage, _ placer: inout ReplicaPlacer,
         _ context: DecisionContext
     ) throws(CommandRefusal) -> [[Int32]] {
         if !topic.assignments.isEmpty {
@@ -245,7 +245,7 @@ public struct CreateTopics: MutatingCommand {
             throw CommandRefusal(
                 .invalidReplicationFactor, "all brokers are fenced; wait until one of them is unfenced")
         }
-        placer.beginTopic()
+        placer.beginTopic(leaders: rack?.favouredBrokers(image))
         return (0..<count).map { _ in placer.place(Int(factor)) }
     }
 }

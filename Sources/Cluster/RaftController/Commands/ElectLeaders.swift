@@ -70,7 +70,10 @@ public struct ElectLeaders: ControllerCommand {
         _ place: TopicPartition, _ image: MetadataImage, _ rules: ReplicationRules
     ) throws(CommandRefusal) -> PartitionChangeRecord {
         let (topicID, partition) = try image.find(place)
-        let preferred = partition.replicas.first ?? PartitionImage.noLeader
+        // The request may come before `PinLeaders` has reached the partition.
+        let rack = type == .preferred ? image.configurations.leaderRacks[place.topic] : nil
+        let pinned = rack?.candidatesForFirst(of: partition, image).first
+        let preferred = pinned ?? partition.replicas.first ?? PartitionImage.noLeader
         let isDone = type == .preferred ? partition.leader == preferred : partition.leader >= 0
         if isDone {
             throw CommandRefusal(
@@ -83,6 +86,7 @@ public struct ElectLeaders: ControllerCommand {
             partition, topicID, place.partition, rules[place.topic], image)
         transition.election = type == .preferred ? .preferred : .unclean
         transition.keepsLeader = true
+        if let pinned { transition.prefer(pinned) }
         if let change = transition.record(), change.leader >= 0 { return change }
         if type == .unclean, let change = emptyLeader(&transition, image) { return change }
         throw type == .preferred

@@ -13,7 +13,7 @@ internal import RecordFormat
 /// even when it is not active.
 ///
 /// The leader must be active. The first of these rules that yields a replica decides:
-/// 1. The current leader, or else the first replica in the ISR.
+/// 1. The current leader, or else the first replica in the ISR; those in the topic's `LeaderRack` come first.
 /// 2. If the ISR is empty: the first replica in the ELR that has not crashed. It becomes the ISR.
 /// 3. If all active replicas in the ELR have crashed: the one with the longest log (`LogComparison`).
 /// 4. If ISR and ELR are empty: the last leader. It may lack committed records.
@@ -63,7 +63,7 @@ struct PartitionTransition {
     /// A broker to treat as inactive, although the image still shows it as active.
     var departing: Int32?
     var loss: Loss?
-    /// The replica to which the leader wants to hand over. Ignored if it cannot lead.
+    /// The replica that is to take over from the leader. Ignored if it cannot lead.
     var successor: Int32?
     /// The log end that a replica has just reported.
     var reported: (replica: Int32, report: LogEndReport)?
@@ -109,6 +109,9 @@ struct PartitionTransition {
         let before = Reassignment.replicasBefore(partition)
         survivor = target.count == 1 && before.count > 1 && before.contains(target[0]) ? target[0] : nil
     }
+
+    /// Makes one of the target replicas the preferred leader.
+    mutating func prefer(_ replica: Int32) { reassignment.putFirst(replica) }
 
     /// The replicas that have received all committed records: the in-sync replicas and the eligible leaders.
     private struct CurrentReplicas {
@@ -283,24 +286,20 @@ struct PartitionTransition {
         }
         let present = partition.leader
         let candidates = fittest(next.replicas.filter(isCandidate))
-        if election == .preferred, let first = next.replicas.first, candidates.contains(first) {
-            return Choice(leader: first)
-        }
+        let best = bestCandidate(candidates, next, current)
+        let preferred = best == next.replicas.first ? best : nil
+        if election == .preferred, let preferred { return Choice(leader: preferred) }
         if let successor, candidates.contains(successor) { return Choice(leader: successor) }
         // When all brokers have had faults, the last to fail or the first to recover must not lead
         // everything.
         if isCandidate(present), next.replicas.contains(present), condition(present) > .healthy,
             completeness.isComplete(present)
         {
-            if spreadsLeaders, condition(present) <= .slow, let first = next.replicas.first,
-                candidates.contains(first)
-            {
-                return Choice(leader: first)
-            }
+            if spreadsLeaders, condition(present) <= .slow, let preferred { return Choice(leader: preferred) }
             if condition(present) <= .resting { return Choice(leader: present) }
         }
         if candidates.contains(present) { return Choice(leader: present) }
-        if let first = candidates.first { return Choice(leader: first) }
+        if let best { return Choice(leader: best) }
         if keepsLeader, next.replicas.contains(present), partition.inSyncReplicas.contains(present) {
             return Choice(leader: present, isKept: true)
         }
@@ -315,6 +314,16 @@ struct PartitionTransition {
             return Choice(leader: last, isUnclean: true)
         }
         return election == .unclean ? chooseAny(next, current) : Choice()
+    }
+
+    /// The first of the equally fit candidates, unless it is outside the topic's rack and another is inside.
+    private func bestCandidate(
+        _ candidates: [Int32], _ next: Reassignment, _ current: CurrentReplicas
+    ) -> Int32? {
+        guard let rack = rules.leaderRack, let first = candidates.first else { return candidates.first }
+        if first == next.replicas.first, rack.contains(first, image) { return first }
+        let favoured = rack.favouredReplicas(of: partition, inSync: current.inSync, image)
+        return candidates.first(where: favoured.contains) ?? first
     }
 
     /// An unclean election. Holes can be filled and a cut cannot, so what is known about the ends of the logs

@@ -46,6 +46,9 @@ struct Reassignment: Equatable {
         partition.replicas.filter { !partition.addingReplicas.contains($0) }
     }
 
+    /// Moves a target replica to the front. The others keep their order.
+    mutating func putFirst(_ replica: Int32) { replicas = [replica] + replicas.filter { $0 != replica } }
+
     /// Whether replicas remain to be added or removed.
     var isUnderWay: Bool { !adding.isEmpty || !removing.isEmpty }
 

@@ -29,7 +29,7 @@ public enum ReplicaGrowth {
             return (topic, factor)
         }
         for (topic, factor) in growing.sorted(by: { $0.topic.name < $1.topic.name }) {
-            placer.beginTopic(topic.partitions.map(\.replicas))
+            placer.beginTopic(topic, image)
             for (number, partition) in topic.partitions.enumerated() {
                 if targets.count == maximumCount { return targets }
                 if !partition.removingReplicas.isEmpty || partition.replicas.count >= factor { continue }

@@ -18,4 +18,10 @@ extension ReplicaPlacer {
         }
         self.init(candidates, &generator)
     }
+
+    /// Starts placing for a topic that exists.
+    mutating func beginTopic(_ topic: TopicImage, _ image: MetadataImage) {
+        let rack = image.configurations.leaderRacks[topic.name]
+        beginTopic(topic.partitions.map(\.replicas), leaders: rack?.favouredBrokers(image))
+    }
 }

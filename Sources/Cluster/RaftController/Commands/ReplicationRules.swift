@@ -15,6 +15,7 @@ struct ReplicationRules {
         var tracksEligibleLeaders: Bool
         /// Whether records count as replicated only once they are synced (`dmq.ack.durability`).
         var acknowledgesOnlySynced: Bool
+        var leaderRack: LeaderRack?
     }
 
     static let minimumSetting = "min.insync.replicas"
@@ -50,6 +51,7 @@ struct ReplicationRules {
         let own = configurations[.topic(topic)]
         if own.isEmpty { return usual }
         var result = usual
+        result.leaderRack = configurations.leaderRacks[topic]
         if let value = StoredSetting.integer(own[Self.minimumSetting]) {
             result.minimumInSyncReplicas = value
         }

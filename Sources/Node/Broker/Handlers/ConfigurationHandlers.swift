@@ -61,6 +61,7 @@ enum ConfigurationHandlers {
         if UnreadableSettingsQuestionField.isPresent(in: request.unknownTaggedFields) {
             response.unknownTaggedFields.append(
                 UnreadableSettingsField.make(text: UnreadableSettings.text(context)))
+            response.unknownTaggedFields += LeaderRackProblems.fields(context)
         }
         context.respond(itemCount: listings.count * SettingTable.topicSettings.count) {
             [response, listings] () -> DescribeConfigsResponse in

@@ -11,7 +11,7 @@ extension ConfigurationResourceType {
 /// Finds the stored settings of topics and brokers whose values this release cannot read, for health.
 enum UnreadableSettings {
     /// Bounds the response. Further ones are shown when these are corrected.
-    private static let lineLimit = 100
+    static let lineLimit = 100
 
     /// A line for each setting whose topic or broker the caller may describe.
     static func text(_ context: RequestContext) -> String {

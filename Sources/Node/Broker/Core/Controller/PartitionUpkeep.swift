@@ -11,24 +11,30 @@ internal import Transport
 /// | --- | --- |
 /// | every `leader.imbalance.check.interval.seconds` | preferred replicas lead again (`BalanceLeaders`) |
 /// | the same, and for a new broker or internal topic | topics get missing replicas (`GrowReplicas`) |
+/// | after changes of brokers, or of topics with a leader rack | that rack leads (`LeaderPinning`) |
 final class PartitionUpkeep {
     private let core: LaneCore
     private unowned let quorumMember: LocalQuorumMember
+    private let pinning: LeaderPinning
     private var timer: TimerID?
 
     init(_ core: LaneCore, _ quorumMember: LocalQuorumMember) {
         self.core = core
         self.quorumMember = quorumMember
+        pinning = LeaderPinning(core, quorumMember)
     }
 
     /// This node has become the active controller.
     func begin() {
         end()
         // A single broker leads everything, and an idle one does not wake up.
-        if !quorumMember.isAlone { schedule() }
+        if quorumMember.isAlone { return }
+        schedule()
+        pinning.reviewAll()
     }
 
     func end() {
+        pinning.cancelTimer()
         if let timer { core.lane.cancel(timer) }
         timer = nil
     }
@@ -60,6 +66,7 @@ final class PartitionUpkeep {
     /// The broker that creates an internal topic chooses its factor, and may not know the newest brokers.
     func metadataChanged(_ delta: MetadataDelta) {
         guard quorumMember.controller.isActive, !quorumMember.isAlone else { return }
+        pinning.metadataChanged(delta)
         for (id, change) in delta.topics where change.isNew {
             guard let topic = quorumMember.controller.image.topics[id],
                 InternalTopics.contains(topic.name) || topic.name == SchemaTopic.name,

@@ -61,6 +61,7 @@ extension MoveReason {
         case .replicaSize: 9
         case .replicaCount: 10
         case .leaderCount: 11
+        case .leaderRack: 12
         }
     }
 

@@ -129,7 +129,8 @@ struct ClusterSurvey: Sendable {
             state.load.copyByteCount = entry.copyByteCount(leader: partition.leader)
             return state
         }
-        return TopicState(name: topic.name, partitions: partitions)
+        let rack = image.configurations.leaderRacks[topic.name]
+        return TopicState(name: topic.name, partitions: partitions, leaderRack: rack?.name)
     }
 
     /// Shows the planner the moves inside brokers as complete, so that it plans no others in their place.
