@@ -23,10 +23,10 @@ extension Finding {
         }
         return advice(
             "dmq.leader.rack names a rack that no broker has", unknown,
-            remedy: "dmq topic alter TOPIC --set dmq.leader.rack=RACK")
+            remedy: "dmq topic alter TOPIC -c dmq.leader.rack=RACK")
             + advice(
                 "partitions have no replica in their dmq.leader.rack", unused,
-                remedy: "dmq cluster balance --run")
+                remedy: "dmq cluster balance --start")
     }
 
     /// The node runs with settings that would stop a new one; nil if it has none.
