@@ -18,7 +18,7 @@ struct PlannerPropertyTests {
     }
 
     /// Placement is careless, and some brokers have small disks, several lanes or a cordon.
-    private static func randomCluster(_ seed: UInt64) -> ModelCluster {
+    static func randomCluster(_ seed: UInt64) -> ModelCluster {
         var random = SeededGenerator(seed: seed)
         var cluster = ModelCluster(
             brokerCount: .random(in: 3...12, using: &random),
@@ -48,7 +48,7 @@ struct PlannerPropertyTests {
         return cluster
     }
 
-    private static func disturb(_ cluster: inout ModelCluster) {
+    static func disturb(_ cluster: inout ModelCluster) {
         var random = cluster.generator
         let broker = cluster.state.brokers.randomElement(using: &random)!
         switch Int.random(in: 0..<7, using: &random) {

@@ -23,8 +23,20 @@ struct SafetyRules {
         for move in plan.moves {
             let partition = topics[move.partition.topic]!.partitions[Int(move.partition.partition)]
             if let rule = brokenRule(move, partition) { found.append("\(rule): \(move) of \(partition)") }
+            if leavesLeaderRack(move, partition) { found.append("the leader rack is left: \(move)") }
         }
         return found
+    }
+
+    /// Only a broker that goes or a disk that fills up is a reason for that.
+    private func leavesLeaderRack(_ move: Move, _ partition: PartitionState) -> Bool {
+        guard let rack = topics[move.partition.topic]!.leaderRack else { return false }
+        if [MoveReason.lostBroker, .drain, .diskSpace].contains(move.reason) { return false }
+        func isInside(_ id: Int32) -> Bool { brokers[id]?.rack == rack }
+        guard partition.replicas.contains(where: isInside) else { return false }
+        if case .leader(_, let id) = move.action { return !isInside(id) }
+        if isInside(partition.replicas[0]) { return !isInside(move.replicas[0]) }
+        return !move.replicas.contains(where: isInside)
     }
 
     private func brokenRule(_ move: Move, _ partition: PartitionState) -> String? {

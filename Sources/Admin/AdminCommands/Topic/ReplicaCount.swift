@@ -3,6 +3,7 @@ internal import ClusterRules
 internal import ClusterTools
 @_spi(Commands) import DMQClient
 import RecordFormat
+internal import Settings
 
 /// `dmq topic alter --replicas`: gives the partitions of topics another number of replicas.
 struct ReplicaCount {
@@ -35,9 +36,11 @@ struct ReplicaCount {
     }
 
     /// Begins to copy or delete replicas.
+    /// - Parameter changes: of the topics' settings, which the same command makes afterwards.
     /// - Returns: the topics that could not be changed, with the reason.
     static func change(
-        to count: Int, of names: [String], _ admin: Admin, isDryRun: Bool
+        to count: Int, of names: [String], before changes: [(name: String, change: ConfigChange)],
+        _ admin: Admin, isDryRun: Bool
     ) async throws -> [String: any Error] {
         let brokers = try await admin.describeCluster().brokers
         let open = Cordon.openRacks(brokers, cordoned: await Cordon.brokers(among: brokers, admin))
@@ -53,7 +56,12 @@ struct ReplicaCount {
         let placement = try await SettledPlacement(
             of: found.filter { named.contains($0.name) }, admin, needsMoves: !isDryRun)
         let settled = Dictionary(uniqueKeysWithValues: placement.partitions.map { ($0.place, $0.target) })
-        let leaderRacks = try await admin.leaderRacks(of: names, among: brokers)
+        var leaderRacks = try await admin.leaderRacks(of: names, among: brokers)
+        for (setting, change) in changes where setting == TopicSettings.leaderRack.name {
+            leaderRacks = [:]
+            guard case .set(let rack) = change, !rack.isEmpty else { continue }
+            for name in names { leaderRacks[name] = rack }
+        }
         let plan = ReplicaCount(
             count, of: named, found, settled: settled, racks: open, leaderRacks: leaderRacks)
         for (partition, replicas) in plan.targets where replicas.count < count {

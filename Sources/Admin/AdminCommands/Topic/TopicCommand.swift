@@ -185,7 +185,8 @@ enum TopicCommand {
         var failures: [String: any Error] = [:]
         if let replicas {
             failures = try await ReplicaCount.change(
-                to: replicas, of: command.arguments, admin, isDryRun: command.flag("dry-run"))
+                to: replicas, of: command.arguments, before: changes, admin, isDryRun: command.flag("dry-run")
+            )
         }
         for name in command.arguments {
             do {

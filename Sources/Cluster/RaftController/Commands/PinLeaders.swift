@@ -22,7 +22,7 @@ public struct PinLeaders: ControllerCommand {
     private var topics: ArraySlice<TopicID>
     /// The next partition of the first topic.
     private var next = 0
-    /// By broker: the preferred leaders of that topic, as far as they are decided. Counted at the first choice.
+    /// By broker: the preferred leaders of that topic, as far as they are decided. Nil until needed.
     private var topicCounts: [Int32: Int]?
 
     /// - Parameter elects: `auto.leader.rebalance.enable`. If false, only the order of the replicas changes.
