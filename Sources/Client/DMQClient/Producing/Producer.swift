@@ -20,9 +20,11 @@ public final class Producer: @unchecked Sendable {
         throws(ClientError)
     {
         try configuration.check()
+        let rack = try configuration.preferredRack(of: client.configuration)
         self.client = client
         self.configuration = configuration
-        accumulator = RecordAccumulator(configuration, client.core.lane.timeSource, seed: SystemRandom.seed())
+        accumulator = RecordAccumulator(
+            configuration, client.core.lane.timeSource, seed: SystemRandom.seed(), rack: rack)
         sender = ProduceSender(client.core, configuration, accumulator)
         let sender = self.sender
         if !client.core.lane.submit({ sender.start() }) { throw .closed }
@@ -94,7 +96,7 @@ public final class Producer: @unchecked Sendable {
                         .failure(
                             .unknownPartition(topic: topic, partition: nil, reason: "it has no partitions")))
                 case .success(let description):
-                    accumulator.learn(description)
+                    accumulator.learn(description, racks: core.metadata.racks)
                     completion(.success(true))
                 case .failure(let error): completion(.failure(error))
                 }
