@@ -67,7 +67,7 @@ def test_leaders_follow_the_rack_without_the_balancer(system):
     cluster.run("topic alter events -c dmq.leader.rack=C")
     cluster.catch_up()
     assert f'{UNKNOWN}: "C" of topic events' in cluster.health()
-    assert UNKNOWN in json.dumps(cluster.http(1, "/api/v1/cluster/health")[1])
+    assert UNKNOWN in json.dumps(cluster.http(1, "/api/v1/overview")[1])
     cluster.run("topic alter events -c dmq.leader.rack=c")
     cluster.catch_up()
     assert 'no replica in their dmq.leader.rack: 6 of topic events in "c"' in cluster.health()
