@@ -3,6 +3,7 @@ internal import ClusterRules
 internal import ClusterTools
 @_spi(Commands) import DMQClient
 import RecordFormat
+internal import Settings
 
 /// `dmq topic alter --replicas`: gives the partitions of topics another number of replicas.
 struct ReplicaCount {
@@ -14,10 +15,11 @@ struct ReplicaCount {
     ///   - topics: all topics of the cluster.
     ///   - settled: the replicas after the moves in progress, during which a partition has more.
     ///   - racks: the racks of brokers that accept replicas; empty for a broker without one.
+    ///   - leaderRacks: `dmq.leader.rack` by topic.
     init(
         _ count: Int, of names: NameSet, _ topics: [TopicDescription],
         settled: [TopicPartition: [Int32]] = [:],
-        racks: [Int32: String]
+        racks: [Int32: String], leaderRacks: [String: String] = [:]
     ) {
         var choice = ReplicaChoice(racks, replicas: topics.flatMap(\.partitions).flatMap(\.replicas))
         for topic in topics.sorted(by: { $0.name < $1.name }) where names.contains(topic.name) {
@@ -27,15 +29,18 @@ struct ReplicaCount {
                 if replicas.count == count { continue }
                 targets[place] = choice.resize(
                     replicas, to: count, leader: partition.leader,
-                    inSync: partition.inSyncReplicas.filter { !partition.incompleteReplicas.contains($0) })
+                    inSync: partition.inSyncReplicas.filter { !partition.incompleteReplicas.contains($0) },
+                    leaderRack: leaderRacks[topic.name])
             }
         }
     }
 
     /// Begins to copy or delete replicas.
+    /// - Parameter changes: of the topics' settings, which the same command makes afterwards.
     /// - Returns: the topics that could not be changed, with the reason.
     static func change(
-        to count: Int, of names: [String], _ admin: Admin, isDryRun: Bool
+        to count: Int, of names: [String], before changes: [(name: String, change: ConfigChange)],
+        _ admin: Admin, isDryRun: Bool
     ) async throws -> [String: any Error] {
         let brokers = try await admin.describeCluster().brokers
         let open = Cordon.openRacks(brokers, cordoned: await Cordon.brokers(among: brokers, admin))
@@ -51,7 +56,14 @@ struct ReplicaCount {
         let placement = try await SettledPlacement(
             of: found.filter { named.contains($0.name) }, admin, needsMoves: !isDryRun)
         let settled = Dictionary(uniqueKeysWithValues: placement.partitions.map { ($0.place, $0.target) })
-        let plan = ReplicaCount(count, of: named, found, settled: settled, racks: open)
+        var leaderRacks = try await admin.leaderRacks(of: names, among: brokers)
+        for (setting, change) in changes where setting == TopicSettings.leaderRack.name {
+            leaderRacks = [:]
+            guard case .set(let rack) = change, !rack.isEmpty else { continue }
+            for name in names { leaderRacks[name] = rack }
+        }
+        let plan = ReplicaCount(
+            count, of: named, found, settled: settled, racks: open, leaderRacks: leaderRacks)
         for (partition, replicas) in plan.targets where replicas.count < count {
             failures[partition.topic] = CommandFailure(
                 "\(partition.topic) cannot have \(count) replicas: \(open.count) brokers accept replicas")
