@@ -23,13 +23,21 @@ SELECTOR = "replica.selector.class"
 LEADER = "org.apache.kafka.common.replica.LeaderSelector"
 RACK_AWARE = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 COUNT = 50
+QUICK_TIERING = {
+    "log.retention.check.interval.ms": 200,
+    "log.initial.task.delay.ms": 0,
+    "remote.log.manager.task.interval.ms": 200,
+}
 
 
 class Zones(Cluster):
     """Node N is in the rack zone-N, and has a replica of the only partition of `events`."""
 
     def __init__(self, system):
-        super().__init__(system, {**WITHOUT_BALANCER, "dmq.lanes": 2})
+        bucket = system.new_path("bucket")
+        bucket.mkdir()
+        store = {"dmq.remote.storage.url": f"file://{bucket}"}
+        super().__init__(system, {**WITHOUT_BALANCER, **QUICK_TIERING, **store, "dmq.lanes": 2})
         wait_for("three brokers", lambda: "all is well: 3 brokers" in self.health())
         self.dmq("topic", "create", "events", "-p", 1, "-r", 3)
         self.catch_up()
@@ -162,6 +170,17 @@ def test_clients_read_in_their_rack_and_each_transfer_is_counted_once(system):
     assert by_rack[leader, "produce", f"zone-{near}"] == again
     assert by_rack[leader, "consume", "(other)"] == size
     assert by_rack[far, "replication", f"zone-{leader}"] >= size + again
+
+    cluster.dmq("config", "set", "--topic", "events", "dmq.replica.bucket.enable=true")
+    wait_for("relayed bytes", lambda: cluster.caused_by(Cluster.fill, COUNT)[far, "replication", "bucket"])
+    counts = cluster.counts()
+    copied = counts[far, "replication", "bucket"] + counts[far, "replication", "other_rack"]
+    assert copied == size + counts[leader, "produce", "other_rack"]
+
+    tiering = ["remote.storage.enable=true", "local.retention.ms=1", "dmq.remote.upload.interval.ms=1000"]
+    cluster.dmq("config", "set", "--topic", "events", *tiering, "segment.ms=1000")
+    wait_for("the eviction", lambda: not (cluster.data(near) / f"events-0/{0:020}.log").exists())
+    assert set(cluster.caused_by(librdkafka)) == {(near, "consume", "same_rack")}
 
     totals = cluster.counts("dmq_traffic_bytes_total", "")
     cluster.dmq("topic", "delete", "events", "--yes")

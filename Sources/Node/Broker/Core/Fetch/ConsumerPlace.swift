@@ -1,4 +1,5 @@
 internal import ClusterMetadata
+internal import LogStorage
 internal import RecordFormat
 internal import Replication
 internal import Settings
@@ -23,8 +24,12 @@ struct ConsumerPlace: Sendable {
         }
         guard leader.inSyncReplicas.contains(where: { rackOf($0) == rack }) else { return nil }
         let completeness = core.image(of: leader.partition).map { core.metadata.completeness(of: $0) }
+        let uploaded = leader.log.isTiered ? CommittedLog(leader.partition, core.metadata) : nil
+        let uploadedEnd = uploaded?.manifest.endOffset ?? .zero
+        let isUploaded = leader.log.earliestOffset <= fetchOffset && fetchOffset < uploadedEnd
         return ReplicaSelector.nearest(
-            to: rack, from: fetchOffset, leader.followerStatus(now: core.monotonicTime),
+            to: rack, from: fetchOffset, isUploaded: isUploaded,
+            leader.followerStatus(now: core.monotonicTime),
             rackOf: { completeness?.isComplete($0) == false ? nil : rackOf($0) })
     }
 }
