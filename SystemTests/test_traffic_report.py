@@ -1,5 +1,6 @@
 """Clients that stay in their rack, and the report of the traffic between racks in the command and REST."""
 
+import itertools
 import json
 import shlex
 import subprocess
@@ -17,6 +18,13 @@ WRITTEN = pytest.approx(200 * RECORD_BYTES, rel=0.1)
 
 def led_by(cluster, node):
     return {one["id"] for one in cluster.partitions("logs") if one["leader"] == node}
+
+
+def partitions_with(cluster, value):
+    """None until all 50 records with the value are there."""
+    lines = cluster.run("consume logs -e --last 50 -f %v:%p\\n").split()
+    found = [int(line[-1]) for line in lines if line.startswith(f"{value}:")]
+    return set(found) if len(found) == 50 else None
 
 
 def advice(report):
@@ -39,8 +47,8 @@ def test_records_without_keys_stay_in_the_rack_while_it_has_a_leader(system):
     assert cluster.write("logs", "-X client.rack=zone-b") == everywhere
     assert cluster.write("logs", "--rack elsewhere") == everywhere
     assert cluster.write("logs", "--rack zone-a -k k", 1) == cluster.write("logs", "--rack zone-b -k k", 1)
-    assert "client.rack" in cluster.run("produce logs -X partitioner.rack.aware=true", status=1)
-    assert "true or false" in cluster.run("produce logs -X partitioner.rack.aware=1", status=1)
+    assert "client.rack" in cluster.run("produce logs -X partitioner.rack.aware=true", status=2)
+    assert "true or false" in cluster.run("produce logs -X partitioner.rack.aware=1", status=2)
 
     file = system.new_path("client.properties")
     file.write_bytes("client.rack = zone-b \r\npartitioner.rack.aware=TRUE \r\n".encode("utf-8-sig"))
@@ -49,17 +57,17 @@ def test_records_without_keys_stay_in_the_rack_while_it_has_a_leader(system):
     tool.symlink_to(system.dmq)
     options = f"--topic logs --batch-size 1 --bootstrap-server {cluster.bootstrap} --command-config {file}"
     subprocess.run([tool, *options.split()], input=b"tool\n" * 50, check=True)
-    stored = cluster.run("consume logs -e -f %v:%p\\n").split()
-    assert {int(line[5:]) for line in stored if line.startswith("tool:")} == near
+    assert partitions_with(cluster, "tool") == near
 
-    line = f"{system.dmq} produce logs --rack zone-b --batch 1 --json -b {cluster.bootstrap}"
-    with subprocess.Popen(line.split(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as producer:
+    line = f"{system.dmq} produce logs --rack zone-b --batch 1 -b {cluster.bootstrap}"
+    with subprocess.Popen(line.split(), stdin=subprocess.PIPE, bufsize=0) as producer:
+        rounds = itertools.count()
 
         def next_partitions():
+            value = f"round-{next(rounds)}"
             assert producer.stdin
-            assert producer.stdout
-            producer.stdin.write(b"x\n" * 50)
-            return {json.loads(producer.stdout.readline())["partition"] for _ in range(50)}
+            producer.stdin.write(f"{value}\n".encode() * 50)
+            return eventually(lambda: partitions_with(cluster, value))
 
         assert next_partitions() == near
         cluster.stop(2)

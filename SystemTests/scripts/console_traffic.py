@@ -13,7 +13,7 @@ def main(address, rack, screenshots):
         person = Person(browser, address)
         visit(person, "traffic", "No records have left their rack.")
         person.sees("Broker 2 is offline")
-        person.click("Since each broker")
+        person.click("Since each broker\u2019s start")
         person.sees(f"Most clients of logs are in {rack}")
         person.sees("dmq.client.racks=")
         person.sees("zone-a → unknown")

@@ -16,6 +16,8 @@ import rest
 from waiting import wait_for
 
 NAME = "numbers"
+# A response takes as long as this parameter says, so its default and its maximum are left out.
+INTERVAL = "intervalMs"
 LONGS = [-(2**63), 2**63 - 1]
 EXTREMES = [0, -1, -(2**31), 2**31 - 1, *LONGS, 2**64]
 
@@ -110,7 +112,9 @@ class Values:
 
     def extreme(self, name, whole):
         for schema in self.choices(whole):
-            if schema.get("type") == "integer":
+            if name == INTERVAL:
+                yield from EXTREMES
+            elif schema.get("type") == "integer":
                 yield from EXTREMES + [schema[bound] for bound in ("minimum", "maximum") if bound in schema]
             elif schema.get("type") == "array":
                 yield from ([value] for value in self.extreme(name, schema["items"]))
@@ -125,7 +129,7 @@ def requests(values, template, operation):
     given = {
         name: values.ordinary(name, one["schema"])[0]
         for name, one in parameters.items()
-        if one.get("required")
+        if one.get("required") or name == INTERVAL
     }
     schema = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema")
     body = values.ordinary("", schema)[0] if schema else None
