@@ -109,7 +109,7 @@ def test_the_report_adds_up_all_brokers_and_its_advice_can_be_followed(system):
         }
     text = cluster.run("cluster traffic --since-start")
     assert "(unknown)" in text
-    assert "such as 127.0.0.1" in text
+    assert "those at 127.0.0.1" in text
     assert cluster.traffic("--interval 50ms")["flows"] == rest.get("traffic?intervalMs=50")["flows"] == []
 
     cluster.dmq(*shlex.split(advice(report)["dmq.leader.rack"]["remedy"])[1:])

@@ -15,7 +15,7 @@ def main(address, rack, screenshots):
         person.sees("Broker 2 is offline")
         person.click("Since each broker\u2019s start")
         person.sees(f"Most clients of logs are in {rack}")
-        person.sees("dmq.client.racks=")
+        person.sees("NETWORK/BITS=zone-b")
         person.sees("zone-a → unknown")
         check_looks(person, "traffic", pathlib.Path(screenshots))
         assert browser.faults == [], browser.faults

@@ -53,7 +53,7 @@ public enum MissingPermission {
             .consumerGroupDescribe, .listGroups, .describeACLs, .describeLogDirs, .describeQuorum,
             .describeCluster, .listPartitionReassignments, .describeUserScramCredentials,
             .describeTransactions,
-            .listTransactions, .describeTopicPartitions:
+            .listTransactions, .describeTopicPartitions, .describeTraffic:
             .describe
         default: nil
         }

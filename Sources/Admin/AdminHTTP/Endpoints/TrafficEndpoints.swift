@@ -53,7 +53,8 @@ enum TrafficEndpoints {
         SchemaField("setting", .text, "of brokers, topics or clients"),
         SchemaField("value", .orNull(.text), "null if it cannot be derived"),
         SchemaField("topics", .list(.text)),
-        SchemaField("bytesPerSecond", .count, "the most that the setting can change"),
+        SchemaField("bytes", .count, "the most that the setting can change"),
+        SchemaField("bytesPerSecond", .count),
         SchemaField("message", .text), SchemaField("remedy", .text),
     ]
 

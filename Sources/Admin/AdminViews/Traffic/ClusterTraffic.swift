@@ -84,6 +84,7 @@ public struct ClusterTraffic: Sendable {
             json.field("setting", finding.setting)
             json.field("value", finding.value)
             json.array("topics") { json in for name in finding.topics { json.value(name) } }
+            json.field("bytes", finding.amount.byteCount)
             json.field("bytesPerSecond", finding.amount.bytesPerSecond)
             json.field("message", finding.message)
             json.field("remedy", finding.remedy)

@@ -78,25 +78,29 @@ struct TrafficAdvice {
     private var unplacedClients: TrafficFinding {
         let writes = flows.sum(.producing) { $0.source == nil && $0.target != nil }
         let hosts = NameSet(unknownClients.filter { $0.rack == nil }.map(\.host)).sorted()
-        let examples = hosts.isEmpty ? "" : ", such as \(shortList(hosts, limit: Self.shownNameCount))"
-        let table = racks.map { "NETWORK/BITS=\($0.text)" }.joined(separator: ",")
+        let examples =
+            hosts.isEmpty ? "" : ", such as those at \(shortList(hosts, limit: Self.shownNameCount)),"
+        let table = rackNames.map { "NETWORK/BITS=\($0)" }.joined(separator: ",")
         return TrafficFinding(
             setting: "dmq.client.racks", amount: writes + unplacedReads,
-            message: "some clients are in no known rack\(examples)",
+            message: "some clients\(examples) are in no known rack",
             remedy: readings.contains(where: \.hasClientRacks)
                 ? "add their networks to dmq.client.racks"
                 : Self.command("--broker all", "dmq.client.racks", table))
     }
 
     private var unplacedConsumers: TrafficFinding? {
-        if racks.count < 2 { return nil }
+        if rackNames.count < 2 { return nil }
         return TrafficFinding(
             setting: "client.rack", amount: unplacedReads,
             message: "consumers without a rack read from the leaders, wherever these are",
-            remedy: "give each consumer its client.rack: \(rackList)")
+            remedy: "give each consumer its client.rack; the racks are \(rackList)")
     }
 
-    private var rackList: String { shortList(racks.map(\.text), limit: 2 * Self.shownNameCount) }
+    /// Clients stay in their racks while the brokers there are offline.
+    private var rackNames: [String] { NameSet(brokers.compactMap(\.rack)).sorted() }
+
+    private var rackList: String { shortList(rackNames, limit: 2 * Self.shownNameCount) }
 
     /// Clients that name a rack which the cluster does not know.
     private var strayClients: TrafficFinding? {
@@ -106,13 +110,13 @@ struct TrafficAdvice {
         var amount = flows.sum(.producing) { $0.source == other }
         amount += flows.sum(.consuming) { $0.target == other }
         // The names of zones differ in one letter, so the nearest spelling would be a guess.
-        let alike = racks.map(\.text).filter { Self.letters($0) == Self.letters(name) }
+        let alike = rackNames.filter { Self.letters($0) == Self.letters(name) }
         let value = alike.count == 1 ? alike[0] : nil
         return TrafficFinding(
             setting: "client.rack", value: value, amount: amount,
             message: "clients name a rack that no broker has, such as \(quotedText(name)) at \(first.host)",
             remedy: value.map { "give that client client.rack=\($0)" }
-                ?? "if that is a mistake, correct their client.rack: \(rackList)")
+                ?? "if that is a mistake, correct their client.rack; the racks are \(rackList)")
     }
 
     private static func letters(_ name: String) -> String {

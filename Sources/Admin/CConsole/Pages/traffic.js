@@ -38,7 +38,7 @@ function showTraffic(element, traffic) {
             ['Through the bucket', format(traffic.bucket[unit]), 'downloaded by followers'],
             ['Rack unknown', format(total(traffic, 'unknownRack')), 'may cross racks too'],
         ]),
-        h('h2', 'What would help'), advice(traffic),
+        h('h2', 'What would help'), advice(traffic, (finding) => format(finding[unit])),
         h('h2', 'Topics that cause most'),
         table([
             { name: 'Topic', cell: ({ topic }) => link(topicPath(topic), topic) },
@@ -55,13 +55,13 @@ function showTraffic(element, traffic) {
         { label: 'Racks', empty: 'No records have left their rack.' }));
 }
 
-function advice({ findings, unadvisedTopics }) {
+function advice({ findings, unadvisedTopics }, amount) {
     if (findings.length + unadvisedTopics.length === 0) return h('p.quiet', 'No setting would save much.');
-    const size = (finding) => finding.bytesPerSecond > 0 ? ` (${bytesPerSecond(finding.bytesPerSecond)})` : '';
+    const size = (finding) => finding.bytes > 0 ? ` (${amount(finding)})` : '';
     return h('ul.notes',
         // A remedy may end with a command, and a full stop would be copied with it.
         findings.map((finding) => note('advice', data(sentence(finding.message + size(finding))),
             data(sentence(finding.remedy).slice(0, -1)))),
-        unadvisedTopics.length > 0
-            && note('advice', 'Topics whose settings you cannot read get no advice.', data(unadvisedTopics.join(', '))));
+        unadvisedTopics.length > 0 && note('advice', 'Topics whose settings you cannot read get no advice.',
+            data(unadvisedTopics.join(', '))));
 }
