@@ -95,13 +95,14 @@ struct DynamicSettingTests {
     ]
 
     /// These show only when records are uploaded or rejected, or when members join: see the tests of tiered
-    /// storage, queues and streams groups.
+    /// storage, zones, queues and streams groups.
     private static let withTraffic = [
         "group.streams.assignment.interval.ms",
         "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
         "remote.list.offsets.request.timeout.ms", "dmq.remote.upload.interval.ms",
         "dmq.remote.restore.folder", "errors.deadletterqueue.group.enable", "dmq.queue.owner",
-        "dmq.leader.rack", "dmq.replica.bucket.enable",
+        "dmq.leader.rack", "dmq.replica.bucket.enable", "dmq.replica.bucket.interval.ms",
+        "dmq.replica.bucket.object.bytes", "dmq.replica.bucket.timeout.ms",
         "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
     ]
 

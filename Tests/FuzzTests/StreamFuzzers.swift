@@ -15,6 +15,7 @@ private func commandSeed() -> [UInt8] {
         leaderEpoch: LeaderEpoch(2), lastFetchedEpoch: .none, requestNumber: 3, offsets: offsets)
     let commands: [StreamCommand] = [
         .join(slot: 0, join), .progress(slot: 0, offsets), .confirm(byteCount: 70), .ping, .leave(slot: 0),
+        .relay(true), .relay(false),
     ]
     var writer = ByteWriter()
     for command in commands { command.write(to: &writer) }
@@ -29,9 +30,12 @@ private func fuzzCommands(_ input: [UInt8]) throws {
 }
 
 private func entrySeed() -> [UInt8] {
+    let header = RecordsHeader(start: Offset(5), highWatermark: Offset(4), logStart: .zero)
+    let reference = RecordReference(
+        object: .init(milliseconds: 9, nonce: 8), span: 10..<500, batches: 70..<300, checksum: 6)
     let entries: [StreamEntry] = [
         .pong, .highWatermark(slot: 1, Offset(4)), .ended(slot: 2, otherLane: 1),
-        .records(slot: 0, from: Offset(5), highWatermark: Offset(4), logStart: .zero, byteCount: 3),
+        .reference(slot: 3, header, reference), .records(slot: 0, header, byteCount: 3),
     ]
     var writer = ByteWriter()
     for entry in entries { entry.write(to: &writer) }
@@ -44,7 +48,7 @@ private func fuzzEntries(_ input: [UInt8]) throws {
         let entry = try StreamEntry(from: &reader)
         var writer = ByteWriter()
         entry.write(to: &writer)
-        if case .records(_, _, _, _, let byteCount) = entry { writer.write(Array(input.prefix(byteCount))) }
+        if case .records(_, _, let byteCount) = entry { writer.write(Array(input.prefix(byteCount))) }
         let bytes = writer.bytes
         var again = ByteReader(bytes.span.bytes)
         guard (try? StreamEntry(from: &again)) == entry else {

@@ -72,7 +72,7 @@ final class StreamFixture {
         endFollowerTurn()
     }
 
-    private static func bytes(of slice: LogSlice) throws -> BufferSlice {
+    static func bytes(of slice: LogSlice) throws -> BufferSlice {
         let buffer = IOBuffer(byteCount: slice.byteCount)
         _ = try slice.file.read(into: buffer, 0..<slice.byteCount, at: slice.position)
         return BufferSlice(buffer)

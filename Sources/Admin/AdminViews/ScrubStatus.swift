@@ -105,6 +105,8 @@ extension ScrubResponse.Node {
         report.uptime = age(of: startTimeMilliseconds) ?? .zero
         report.interval = .milliseconds(intervalMilliseconds)
         report.nearLimits = NearLimitsField.text(in: unknownTaggedFields)
+        report.relayFailure = RelayFailureField.text(in: unknownTaggedFields)
+        report.relayCleanupFailure = RelayCleanupFailureField.text(in: unknownTaggedFields)
         report.unmetSafeguards = UnmetSafeguardsField.text(in: unknownTaggedFields)
         return report
     }

@@ -37,6 +37,7 @@ public struct Diagnosis: Sendable {
         for finding in facts.blockers { addCause(finding) }
         problems += facts.integrity.compactMap(Finding.ofUnmetSafeguards)
         problems += facts.integrity.compactMap(Finding.ofNearLimits)
+        problems += Finding.ofBucketReplication(facts.integrity)
         if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }
         problems = problems.filter { $0.severity == .broken } + problems.filter { $0.severity != .broken }
     }

@@ -1,6 +1,6 @@
 internal import Base
 
-/// Findings about the object store of tiered storage.
+/// Findings about the object store.
 extension Finding {
     /// One finding for all brokers whose requests to the store fail; nil if there are none. It names no node
     /// as being at fault, because the store explains no other problem of a broker.
@@ -15,5 +15,25 @@ extension Finding {
             "segments stay on the local disks until these are full, and remote records may be unreadable"
         ]
         return finding
+    }
+
+    /// The bucket fails for topics with `dmq.replica.bucket.enable`, which costs money and risks no record.
+    static func ofBucketReplication(_ reports: [NodeIntegrity]) -> [Finding] {
+        func finding(_ text: String, remedy: String, _ reason: (NodeIntegrity) -> String?) -> Finding? {
+            let failing = reports.filter { reason($0) != nil }.sorted { $0.node < $1.node }
+            guard let error = failing.first.flatMap(reason) else { return nil }
+            return Finding(
+                .atRisk, .disk, "\(text) for \(brokerList(failing.map(\.node))): \(error)", remedy: remedy)
+        }
+        var transfer = finding(
+            "the cluster replicates directly, because the bucket fails",
+            remedy: "repair the bucket or the access to it, or set dmq.replica.bucket.enable=false"
+        ) { $0.relayFailure }
+        transfer?.details = ["no record is at risk, but the traffic between racks rises"]
+        let cleanup = finding(
+            "objects of replication stay in the bucket, because their removal fails",
+            remedy: "let the brokers list and delete objects"
+        ) { $0.relayCleanupFailure }
+        return [transfer, cleanup].compactMap(\.self)
     }
 }

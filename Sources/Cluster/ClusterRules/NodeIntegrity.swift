@@ -43,6 +43,10 @@ public struct NodeIntegrity: Sendable {
     public var unmetSafeguards: String?
     /// A line for each limit that the node has nearly reached, with its setting.
     public var nearLimits: String?
+    /// Why records that should be replicated through the bucket go directly.
+    public var relayFailure: String?
+    /// Why the objects of that replication cannot be removed.
+    public var relayCleanupFailure: String?
 
     public init(node: Int32) { self.node = node }
 

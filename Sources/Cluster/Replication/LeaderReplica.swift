@@ -23,6 +23,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// All other replicas.
     var followers: [RemoteReplica] = []
     var inSync: InSyncReplicas
+    /// Nil until records go through the relay.
+    var relayed: RelayedRanges?
     var produceWaiters = (written: ProduceWaiters(), committed: ProduceWaiters())
     /// Fetches that wait for the high watermark, and those that wait for written records.
     private var fetchWaiters = (committed: FetchWaiters(), written: FetchWaiters())
@@ -119,6 +121,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             assignment.isThrottledAsLeader = new.isThrottledAsLeader
             assignment.barredReplicas = new.barredReplicas
             assignment.isMirrored = new.isMirrored
+            assignment.isRelayed = new.isRelayed
         }
         setSteppedDown(new.hasSteppedDown)
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }

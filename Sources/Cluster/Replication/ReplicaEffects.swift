@@ -38,6 +38,7 @@ final class ReplicaContext {
     var tracksEligibleLeaders = false
     /// See `ReplicaManager.onUploadedRecords`.
     var prepareSkip: ((FollowerReplica) -> Void)?
+    var relay: (any RecordRelay)?
     /// Of the last request.
     var lastNumber: UInt64 = 0
 

@@ -1,7 +1,7 @@
-internal import SystemIO
+public import SystemIO
 
 /// Reads the parts of an object in pieces, through one buffer.
-struct PartReader {
+public struct PartReader {
     let byteCount: Int64
     private var rest: ArraySlice<ObjectPart>
     /// In the first of `rest`.
@@ -11,14 +11,14 @@ struct PartReader {
     /// Fits the processor's cache between reading and sending.
     private static let pieceByteCount: Int64 = 256 << 10
 
-    init(_ parts: [ObjectPart]) {
+    public init(_ parts: [ObjectPart]) {
         byteCount = parts.reduce(0) { $0 + $1.byteCount }
         rest = parts.filter { $0.byteCount > 0 }[...]
         buffer = IOBuffer.forJob(byteCount: Int(min(max(byteCount, 1), Self.pieceByteCount)))
     }
 
     /// The next piece, which is valid until the next call; nil at the end.
-    mutating func next(atMost limit: Int = .max) throws(ObjectStoreError) -> BufferSlice? {
+    public mutating func next(atMost limit: Int = .max) throws(ObjectStoreError) -> BufferSlice? {
         guard let part = rest.first else { return nil }
         let count = min(limit, buffer.byteCount, Int(part.byteCount - position))
         switch part {

@@ -30,13 +30,14 @@ final class ClusterOperator: SimulatedClient {
 
     private func createTopic() {
         activity = "creates the topic"
+        var switches = simulation.tiering == nil ? [] : ["remote.storage.enable"]
+        if simulation.relay != nil { switches.append("dmq.replica.bucket.enable") }
         let request = CreateTopicsRequest(
             topics: [
                 .init(
                     name: ClusterSimulation.topic, numPartitions: Int32(ClusterSimulation.partitionCount),
                     replicationFactor: 3,
-                    configs: simulation.tiering == nil
-                        ? [] : [.init(name: "remote.storage.enable", value: "true")])
+                    configs: switches.map { .init(name: $0, value: "true") })
             ], timeoutMilliseconds: 500)
         ask(request, 5...5, of: anyNode) { [self] answer in
             let code = answer?.body.topics.first?.errorCode

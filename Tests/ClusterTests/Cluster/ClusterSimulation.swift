@@ -26,6 +26,8 @@ final class ClusterSimulation {
     var journalOptions: () -> JournalOptions = { .small(seed: SystemRandom.seed()) }
     /// Nil unless the topic is tiered.
     weak var tiering: TieredCluster?
+    /// Nil unless the topic is replicated through a bucket.
+    weak var relay: RelayedCluster?
     /// Replaces settings of all nodes; nil stands for the default.
     var settingChanges: [String: String?] = [:]
     /// Leaves out transactions and the clients of offsets, which makes long runs cheaper.

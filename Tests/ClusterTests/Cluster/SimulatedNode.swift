@@ -60,6 +60,9 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         // Without threads, a lane does at once what it would hand to them.
         let workers = BlockingWork(name: "simulated")
         workers.finish()
+        let resources: [(any Sendable)?] = [
+            simulation.tiering?.storage(of: process, values, logger), simulation.relay?.bucket(of: process),
+        ]
         let platform = NodeAssembly.Platform(
             lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
             workers: workers, diskThreads: threads.forMonitors, copier: Self.copier(process, clock: clock),
@@ -69,8 +72,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
                 options: simulation.journalOptions(), tailByteCount: values[BrokerSettings.tailMemoryBytes],
                 makeRunner: SimulatedJobRunner.maker(queues[0])),
             coldReader: SimulatedMemoryPressure.reader(process),
-            resources: simulation.tiering.map { [process] in [$0.storage(of: process, values, logger)] } ?? []
-        )
+            resources: resources.compactMap { $0 })
         assembly = try NodeAssembly(
             configuration, on: platform, services: simulation.services, logger: logger)
         // The operator mends a disk that fails at the start.

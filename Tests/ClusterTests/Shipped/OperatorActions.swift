@@ -52,6 +52,17 @@ struct OperatorActions {
 
     // MARK: Topics
 
+    /// Switches replication through the bucket, mostly on, and draws a rack for the leaders.
+    func changeZoneSettings() throws {
+        for topic in [ClusterSimulation.topic, site.topic] {
+            let settings = [
+                "dmq.replica.bucket.enable": "\(simulation.random.chance(4, in: 5))",
+                "dmq.leader.rack": ["a", "b", "c", "missing", ""][Int(simulation.random.next() % 5)],
+            ]
+            try site.set(settings, of: topic)
+        }
+    }
+
     private func deleteTopic(at site: ClusterSite) throws {
         let id = try site.topicImage().id
         try site.insist(

@@ -12,7 +12,9 @@ import SimulationKit
 /// The usual clients and checks have their own topics. Actions that change what a topic is, or that give
 /// records up, are done to the topic of `TaskLedger`, which has the drawn features too.
 final class ShippedCluster {
-    enum Feature: CaseIterable { case transactions, compaction, queues, tiering, mirror, schemas, streams }
+    enum Feature: CaseIterable {
+        case transactions, compaction, queues, tiering, mirror, schemas, streams, zones
+    }
 
     enum Action: CaseIterable {
         case addPartitions, recreateTopic, trimTopic, changeSettings, reassign, drainBroker, replaceBroker
@@ -26,6 +28,7 @@ final class ShippedCluster {
 
     private let balanced: BalancedCluster
     private let tiered: TieredCluster?
+    let relayed: RelayedCluster?
     private let mirrored: MirroredClusters?
     private let site: ClusterSite
     private let ledger: TaskLedger
@@ -58,12 +61,13 @@ final class ShippedCluster {
         "share.coordinator.snapshot.update.records.per.snapshot": "20", "default.replication.factor": "3",
     ]
 
-    /// - Parameter hasLaterFeatures: false replays a seed that has found a fault without schemas and streams.
+    /// - Parameter hasLaterFeatures: false replays a seed that has found a fault before the last three features.
     init(seed: UInt64, hasLaterFeatures: Bool = true) throws {
         var random = SeededGenerator(seed: seed ^ 0x5419)
         let features = Feature.allCases.filter {
             if $0 == .schemas { return hasLaterFeatures && seed % 4 >= 2 }
             if $0 == .streams { return hasLaterFeatures && seed % 3 == 1 }
+            if $0 == .zones { return hasLaterFeatures && seed % 5 < 3 }
             return random.chance($0 == .queues ? 4 : $0 == .mirror ? 2 : 3, in: 6)
         }
         var faults = Self.faults.filter { _ in random.chance(1, in: 2) }
@@ -76,6 +80,7 @@ final class ShippedCluster {
         balanced = BalancedCluster(simulation, [:])
         tiered = features.contains(.tiering) ? TieredCluster(simulation) : nil
         mirrored = features.contains(.mirror) ? MirroredClusters(simulation, client: client) : nil
+        relayed = features.contains(.zones) ? RelayedCluster(simulation) : nil
         site = ClusterSite(servers: simulation.servers, client: client, mirrorName: "t", topic: "tasks")
         ledger = TaskLedger(
             features, isTiered: tiered != nil && (!features.contains(.compaction) || seed % 2 == 0))
@@ -135,6 +140,7 @@ final class ShippedCluster {
         let drawn = Action.allCases.filter { $0 != .promote && $0 != .reverse }.shuffled(
             using: &simulation.random)
         for action in drawn.prefix(2) {
+            if relayed != nil { try actions.changeZoneSettings() }
             simulation.trace.note("the operator begins: \(action)")
             if try actions.perform(action) { reached.insert(action) }
             try ledger.write(at: site)
@@ -145,6 +151,7 @@ final class ShippedCluster {
     }
 
     private func finish() throws {
+        relayed?.expectCleanBucket()
         try schemas?.check(at: site)
         guard let mirrored, let copy else { return try ledger.check(at: site) }
         try promoteTasks(copy)

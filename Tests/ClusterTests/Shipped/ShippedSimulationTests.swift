@@ -17,6 +17,7 @@ struct ShippedSimulationTests {
     func featuresAndActions() throws {
         let seeds = Seeds.range(debug: 1, release: 25)
         var counts: [ShippedCluster.Action: [ShippedCluster.Feature: Int]] = [:]
+        var downloadCount: Int64 = 0
         for seed in seeds {
             let cluster = try ShippedCluster(seed: seed)
             if let failure = cluster.run() {
@@ -25,10 +26,13 @@ struct ShippedSimulationTests {
                     eventCount: seeds.count == 1 ? .max : 40)
                 Issue.record("\(report)")
             }
+            downloadCount += cluster.relayed?.downloadCount ?? 0
             for action in cluster.reached {
                 for feature in cluster.features { counts[action, default: [:]][feature, default: 0] += 1 }
             }
         }
+        print("downloads for replication:", downloadCount)
+        #expect(seeds.count < 10 || downloadCount > seeds.count)
         for action in ShippedCluster.Action.allCases {
             let row = ShippedCluster.Feature.allCases.map { (feature: $0, count: counts[action]?[$0] ?? 0) }
             print("reached \(action):", row.map { "\($0.feature) \($0.count)" }.joined(separator: ", "))

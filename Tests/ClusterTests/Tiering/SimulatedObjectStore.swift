@@ -21,6 +21,8 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     var objects: [String: [UInt8]] = [:] { didSet { changeCount += 1 } }
     private(set) var changeCount = 0
     var isDown = false
+    /// One of so many requests fails.
+    var faultOdds: UInt64 = 5
     /// The error of each request that fails.
     var failure = ObjectStoreError(.unavailable, "the simulated store fails")
     /// Reads of these objects fail until they are written again.
@@ -47,7 +49,9 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     private func drawFault(_ operation: ObjectStoreStatistics.Operation) -> Fault? {
         statistics.requests[operation, default: 0] += 1
         if isDown { return .refusal }
-        if simulation.isCalm || !simulation.random.chance(1, in: operation == .list ? 30 : 5) { return nil }
+        if simulation.isCalm || !simulation.random.chance(1, in: operation == .list ? 30 : faultOdds) {
+            return nil
+        }
         return Fault.allCases.randomElement(using: &simulation.random)
     }
 

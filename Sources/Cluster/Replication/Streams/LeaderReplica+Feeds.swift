@@ -21,6 +21,8 @@ extension LeaderReplica {
         guard endReason == nil, inSync.committed.contains(feed.nodeID),
             let index = followerIndex(of: feed.nodeID), !followers[index].isOvertaken(progress)
         else { return false }
+        // A truncation ends all feeds, so no range outlives its records.
+        if followers.allSatisfy({ $0.feed == nil }) { relayed = nil }
         followers[index].feed = (feed, slot)
         return true
     }

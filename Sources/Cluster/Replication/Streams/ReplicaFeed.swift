@@ -9,7 +9,7 @@ public struct FeedMessage {
     public fileprivate(set) var writer = ByteWriter()
     /// The other batches, each with its position among those bytes.
     public fileprivate(set) var slices: [(position: Int, slice: LogSlice)] = []
-    /// The size of all batches.
+    /// The size of all batches, also those that it only refers to.
     public fileprivate(set) var recordByteCount = 0
     fileprivate var sliceByteCount = 0
     fileprivate var throttledByteCount = 0
@@ -51,6 +51,8 @@ public final class ReplicaFeed {
     public let nodeID: Int32
     /// Is called when the urgency rises, and must bring about a call of `takeMessages`.
     public var wake: (Urgency) -> Void = { _ in }
+    /// Whether the follower wants references for partitions with `PartitionAssignment.isRelayed`.
+    private(set) var takesReferences = false
     private let replicas: ReplicaManager
     private let windowByteCount: Int
     private let partitionByteCount: Int
@@ -115,6 +117,7 @@ public final class ReplicaFeed {
                 unconfirmedByteCount -= byteCount
                 if !queued.isEmpty { raiseUrgency(to: .now) }
             case .ping: add(.pong, .now)
+            case .relay(let isOn): takesReferences = isOn
             }
         }
     }
@@ -141,7 +144,7 @@ public final class ReplicaFeed {
     func noteRecords(of leader: LeaderReplica, in slot: Int) {
         let log = leader.log
         // When the window gets tight, all partitions take turns in the queue.
-        guard hasRoom, unconfirmedByteCount < windowByteCount / 2,
+        guard hasRoom, unconfirmedByteCount < windowByteCount / 2, !isRelayed(leader),
             let batches = log.latestBatches(from: slots[slot].sentEndOffset)
         else { return queue(slot) }
         addRecords(of: leader, in: slot, byteCount: batches.byteCount, upTo: log.writtenEndOffset)
@@ -193,10 +196,9 @@ public final class ReplicaFeed {
     /// - Returns: false if the stream cannot carry the records that follow.
     private func read(_ leader: LeaderReplica, into slot: Int, _ access: DiskAccess) -> Bool {
         let (log, offset) = (leader.log, slots[slot].sentEndOffset)
-        guard offset >= log.purgedEndOffset,
-            let found = try? log.read(
-                from: offset, maximumByteCount: partitionByteCount, limit: .logEnd, access: access)
-        else { return false }
+        guard offset >= log.purgedEndOffset else { return false }
+        if isRelayed(leader), offset < log.writtenEndOffset, relay(leader, in: slot, access) { return true }
+        guard let found = read(log, from: offset, access) else { return false }
         guard let slice = found.slice else {
             addRecords(of: leader, in: slot, byteCount: 0, upTo: offset)
             return offset == log.writtenEndOffset
@@ -208,14 +210,46 @@ public final class ReplicaFeed {
         return true
     }
 
+    private func read(_ log: PartitionLog, from offset: Offset, _ access: DiskAccess) -> LogReadResult? {
+        try? log.read(from: offset, maximumByteCount: partitionByteCount, limit: .logEnd, access: access)
+    }
+
+    private func isRelayed(_ leader: LeaderReplica) -> Bool { takesReferences && leader.assignment.isRelayed }
+
+    /// - Returns: false if the next records have to be sent directly.
+    private func relay(_ leader: LeaderReplica, in slot: Int, _ access: DiskAccess) -> Bool {
+        guard let relay = leader.context.relay, relay.checkAvailability() else { return false }
+        let (ranges, offset) = (leader.relayed ?? RelayedRanges(), slots[slot].sentEndOffset)
+        leader.relayed = ranges
+        let isPassed = ranges.passOn(from: offset, of: leader, to: relay) {
+            read(leader.log, from: $0, access)?.slice
+        }
+        switch isPassed ? ranges.step(from: offset, for: nodeID) : .sendDirectly {
+        case .sendDirectly: return false
+        case .wait: return true
+        case .send(let reference, let endOffset):
+            let header = advance(slot, of: leader, byteCount: reference.batches.count, upTo: endOffset)
+            add(.reference(slot: slot, header, reference), .now)
+            if endOffset < leader.log.writtenEndOffset { queue(slot) }
+            return true
+        }
+    }
+
     private func addRecords(of leader: LeaderReplica, in slot: Int, byteCount: Int, upTo endOffset: Offset) {
-        let offset = exchange(&slots[slot].sentEndOffset, with: endOffset)
-        add(
-            .records(
-                slot: slot, from: offset, highWatermark: leader.log.highWatermark,
-                logStart: leader.log.logStartOffset, byteCount: byteCount), .now)
+        let header = advance(slot, of: leader, byteCount: byteCount, upTo: endOffset)
+        add(.records(slot: slot, header, byteCount: byteCount), .now)
+    }
+
+    /// Counts records as sent.
+    @inline(__always)
+    private func advance(_ slot: Int, of leader: LeaderReplica, byteCount: Int, upTo endOffset: Offset)
+        -> RecordsHeader
+    {
         message.recordByteCount += byteCount
         if leader.assignment.isThrottledAsLeader { message.throttledByteCount += byteCount }
+        return RecordsHeader(
+            start: exchange(&slots[slot].sentEndOffset, with: endOffset),
+            highWatermark: leader.log.highWatermark, logStart: leader.log.logStartOffset)
     }
 
     @inline(__always)

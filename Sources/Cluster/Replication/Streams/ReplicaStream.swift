@@ -47,6 +47,10 @@ public final class ReplicaStream {
     private var unconfirmedByteCount = 0
     private var hasHeard = false
     private var awaitsAnswer = true
+    /// What the leader was last told with `StreamCommand.relay`.
+    private var takesReferences = false
+    /// An entry for each slot in use that has had a reference.
+    private var awaited: [Int: AwaitedRecords] = [:]
 
     init(to leader: Int32, lane: Int, _ context: ReplicaContext, now: Duration) {
         self.leader = leader
@@ -86,25 +90,44 @@ public final class ReplicaStream {
         unconfirmedByteCount += message.byteCount
         var reader = ByteReader(message.bytes)
         var recordByteCount = 0
+        var hasBypassedRelay = false
         while !reader.isAtEnd {
             switch try StreamEntry(from: &reader) {
-            case .records(let slot, let offset, let highWatermark, let logStart, let byteCount):
+            case .records(let slot, let header, let byteCount):
                 let end = message.range.lowerBound + reader.position
                 recordByteCount += byteCount
                 guard let replica = try replica(in: slot) else { continue }
-                guard offset == replica.log.logEndOffset else {
-                    replica.leaveStream()
-                    continue
-                }
-                replica.fetcher?.append(
-                    BufferSlice(message.buffer, end - byteCount..<end), to: replica,
-                    highWatermark: highWatermark, logStart: logStart, now)
+                if byteCount == 0, awaited[slot]?.takeOffsets(of: header) == true { continue }
+                if byteCount > 0, replica.assignment.isRelayed { hasBypassedRelay = true }
+                let batches = BufferSlice(message.buffer, end - byteCount..<end)
+                replica.appendPushed(batches, header, isRelayed: false, now)
+            case .reference(let slot, let header, let reference):
+                recordByteCount += reference.batches.count
+                if let replica = try replica(in: slot) { request(reference, header, for: replica) }
             case .highWatermark(let slot, let offset): try replica(in: slot)?.takeHighWatermark(offset)
             case .ended(let slot, let otherLane): try end(slot, otherLane: otherLane, now)
             case .pong: break
             }
         }
+        if hasBypassedRelay { chooseRoute() }
         return recordByteCount
+    }
+
+    private func request(_ reference: RecordReference, _ header: RecordsHeader, for replica: FollowerReplica)
+    {
+        guard let relay = context.relay, relay.checkAvailability() else {
+            chooseRoute()
+            return replica.leaveStream()
+        }
+        let records = awaited[replica.streamSlot] ?? AwaitedRecords(for: replica)
+        awaited[replica.streamSlot] = records
+        relay.receive(reference, from: leader, then: records.add(header))
+    }
+
+    /// Tells the leader when the relay has failed, or works again.
+    private func chooseRoute() {
+        let isWanted = context.relay?.takesRecords(from: leader) == true
+        if exchange(&takesReferences, with: isWanted) != isWanted { send(.relay(isWanted)) }
     }
 
     private func noteAnswer(_ now: Duration) {
@@ -145,11 +168,13 @@ public final class ReplicaStream {
         let join = StreamJoin(
             partition: asked.partition, topicID: asked.topicID, leaderEpoch: asked.currentLeaderEpoch,
             lastFetchedEpoch: asked.lastFetchedEpoch, requestNumber: context.nextNumber(), offsets: offsets)
+        if replica.assignment.isRelayed { chooseRoute() }
         send(.join(slot: slot, join))
     }
 
     func remove(slot: Int) {
         slots[slot] = .left
+        awaited.removeValue(forKey: slot)?.abandon()
         count -= 1
         send(.leave(slot: slot))
     }
@@ -197,5 +222,16 @@ public final class ReplicaStream {
             (awaitsAnswer, checkTime) = (true, now + context.settings.streamTimeout)
             send(.ping)
         }
+    }
+}
+
+extension FollowerReplica {
+    /// Records that do not continue the log, also those that overtake awaited ones, are left to a fetch.
+    @inline(__always)
+    func appendPushed(_ batches: BufferSlice, _ header: RecordsHeader, isRelayed: Bool, _ now: Duration) {
+        guard header.start == log.logEndOffset else { return leaveStream() }
+        fetcher?.append(
+            batches, to: self, highWatermark: header.highWatermark, logStart: header.logStart,
+            isRelayed: isRelayed, now)
     }
 }

@@ -8,6 +8,8 @@
 //   3     leave     slot (4)
 //   4     confirm   size of the messages that were received since the last confirm (4)
 //   5     ping
+//   6     relay off: the follower takes no references from now on, as at the stream's start
+//   7     relay on
 //
 // The offsets are the log end offset, the synced end offset and the log start offset.
 internal import RecordFormat
@@ -40,6 +42,7 @@ enum StreamCommand: Equatable {
     case leave(slot: Int)
     case confirm(byteCount: Int)
     case ping
+    case relay(Bool)
 
     @inline(__always)
     func write(to writer: inout ByteWriter) {
@@ -53,6 +56,7 @@ enum StreamCommand: Equatable {
         case .leave(let slot): writer.write(kind: 3, slot)
         case .confirm(let byteCount): writer.write(kind: 4, byteCount)
         case .ping: writer.write(UInt8(5))
+        case .relay(let isOn): writer.write(UInt8(isOn ? 7 : 6))
         }
     }
 
@@ -63,6 +67,8 @@ enum StreamCommand: Equatable {
         case 3: self = .leave(slot: try reader.count())
         case 4: self = .confirm(byteCount: try reader.count())
         case 5: self = .ping
+        case 6: self = .relay(false)
+        case 7: self = .relay(true)
         default: throw StreamFormatError()
         }
     }

@@ -37,6 +37,7 @@ final class NodeAssembly: @unchecked Sendable {
             NodeTLSWatch.self,
             BalancerService.self,
             TieringService.self,
+            BucketRelay.self,
             IntegrityService.self,
             MirrorService.self,
             SchemaService.self,

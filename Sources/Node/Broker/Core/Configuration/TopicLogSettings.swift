@@ -9,6 +9,7 @@ struct ReplicaSettings {
     let minimumInSyncReplicas: Int
     let throttledLeaders: [ThrottledReplica]
     let throttledFollowers: [ThrottledReplica]
+    let isRelayed: Bool
     /// Nil unless the topic has `remote.storage.enable`.
     let localRetention: RetentionLimits?
 
@@ -17,6 +18,7 @@ struct ReplicaSettings {
         minimumInSyncReplicas = values[TopicSettings.minimumInSyncReplicas]
         throttledLeaders = values[TopicSettings.leaderThrottledReplicas]
         throttledFollowers = values[TopicSettings.followerThrottledReplicas]
+        isRelayed = values[TopicSettings.replicatesThroughBucket] && InternalTopic(name: topic) == nil
         localRetention = values[TopicSettings.remoteStorageEnable] ? values.localRetention : nil
     }
 }

@@ -222,6 +222,7 @@ final class ReplicaRoles {
             inSyncReplicas: image.inSyncReplicas, minimumInSyncReplicas: minimum, settings: settings.log)
         assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
+        assignment.isRelayed = settings.isRelayed
         assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
         assignment.topicNumber = isAssigned ? core.metrics.number(of: topic.id, topic.name) : 0
         assignment.settings.isOnlyCopy = core.metadata.isOnlyCopy(image, of: topic.id)

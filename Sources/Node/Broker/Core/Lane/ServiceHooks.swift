@@ -22,6 +22,8 @@ struct ServiceHooks {
     var readSchemas: (ReadSchemasRequest, @escaping (ReadSchemasResponse) -> Void) -> Void = {
         $1(ReadSchemasResponse(errorCode: .unsupportedVersion))
     }
+    /// Why records bypass their `RecordRelay`, and why that cannot remove its objects.
+    var relayFailures: () -> (transfer: String?, cleanup: String?) = { (nil, nil) }
     /// On the first lane. Any thread may call it.
     var droppedAuditLineCount: (() -> Int)?
 }

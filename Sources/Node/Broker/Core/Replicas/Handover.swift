@@ -61,6 +61,7 @@ final class Handover {
     ///   - done: called once the earlier records are replicated, or the time for that is over.
     func begin(isPending: @escaping (TopicPartition) -> Bool, _ done: @escaping () -> Void) {
         state = .holding
+        core.replicas.endRelay()
         core.lane.schedule(afterMilliseconds: Self.holdMilliseconds) { [weak self] in self?.endHolding() }
         var unsettled = core.replicas.leaders.map { (leader: $0, end: $0.log.logEndOffset) }
         wait(atMost: Self.calmMilliseconds, then: done) { [self] in

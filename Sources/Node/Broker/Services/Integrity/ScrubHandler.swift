@@ -33,6 +33,9 @@ enum ScrubHandler {
         LimitWatch.warnings(of: context.broker) { lines in
             let text = lines.joined(separator: "\n")
             if !text.isEmpty { own.unknownTaggedFields.append(NearLimitsField.make(text: text)) }
+            let (transfer, cleanup) = context.broker.hooks.relayFailures()
+            if let transfer { own.unknownTaggedFields.append(RelayFailureField.make(text: transfer)) }
+            if let cleanup { own.unknownTaggedFields.append(RelayCleanupFailureField.make(text: cleanup)) }
             respond(to: request, with: own, context)
         }
     }

@@ -1,0 +1,67 @@
+internal import Base
+internal import ObjectStore
+internal import Settings
+internal import SystemIO
+
+/// The bucket through which a broker replicates, with the threads that wait for it. Neither a thread nor a
+/// connection exists before the first request.
+final class RelayStore: ServiceThreads {
+    /// Each has threads of its own, so that a backlog of one delays no other.
+    enum Purpose: Int, CaseIterable { case put, get, clean }
+
+    /// Runs a job on another thread; false if it is not taken.
+    typealias Submit = @Sendable (Purpose, @escaping @Sendable () -> Void) -> Bool
+
+    let store: any ObjectStore
+    private let submit: Submit
+    private let pools: [WorkerThreads]
+
+    /// Transfers end at their deadlines, so only deletions can reach this.
+    private static let queueLimit = 1 << 16
+
+    /// - Parameter submit: replaces the threads in a simulation.
+    init(_ store: any ObjectStore, threadCount: Int = 1, submit: Submit? = nil) {
+        let pools = Purpose.allCases.map {
+            WorkerThreads(limit: threadCount, queueLimit: Self.queueLimit, name: "dmq-relay-\($0)")
+        }
+        let onThreads: Submit = { (try? pools[$0.rawValue].submit($1)) == true }
+        self.store = store
+        self.pools = pools
+        self.submit = submit ?? onThreads
+    }
+
+    /// Nil if the node has no bucket.
+    static func open(_ configuration: BrokerConfiguration) throws(BrokerStartError) -> RelayStore? {
+        guard configuration.roles.contains(.broker) else { return nil }
+        let settings = configuration.settings
+        // A request takes up to 1 MiB of buffers. 64 threads move 1 GB/s if each request takes 250 ms.
+        let count = min(max(configuration.memory.downloadByteCount >> 21, 4), 64)
+        guard let url = settings[BrokerSettings.replicaBucketURL], !url.isEmpty else {
+            // Tiered storage reports mistakes in its own URL.
+            return (try? ObjectStores.open(settings)).map { RelayStore($0, threadCount: count) }
+        }
+        do {
+            let store = try ObjectStores.open(url, settings, outlastsThrottling: false)
+            return RelayStore(store, threadCount: count)
+        } catch {
+            throw .objectStore("\(BrokerSettings.replicaBucketURL.name): \(error)")
+        }
+    }
+
+    /// - Parameter then: called once, on any thread.
+    func run<Value>(
+        _ purpose: Purpose, _ work: @escaping @Sendable (any ObjectStore) throws(ObjectStoreError) -> Value,
+        then: @escaping @Sendable (Result<Value, ObjectStoreError>) -> Void
+    ) {
+        let isTaken = submit(purpose) { [store] in
+            do throws(ObjectStoreError) { then(.success(try work(store))) } catch { then(.failure(error)) }
+        }
+        if !isTaken {
+            then(.failure(ObjectStoreError(.unavailable, "no thread is available for the bucket")))
+        }
+    }
+
+    func finishBeforeLanes() { store.close() }
+
+    func finishAfterLanes() { for pool in pools { pool.finish() } }
+}

@@ -1,0 +1,91 @@
+internal import Base
+internal import ObjectStore
+internal import Replication
+internal import SystemIO
+
+/// Downloads parts of objects within a limit of memory, each once for all lanes that ask meanwhile.
+///
+/// Downloads begin in the order of their requests. A later one could otherwise hold the memory that an
+/// earlier one needs, while its records wait for those of the earlier one.
+final class SpanDownloads: Sendable {
+    typealias Listener = @Sendable (Result<IOBuffer, ObjectStoreError>) -> Void
+
+    struct Name: Hashable, Sendable {
+        let leader: Int32
+        let object: RecordReference.Object
+        let span: Range<Int>
+        /// See `RelayBreaker.period`.
+        let period: Int
+    }
+
+    private struct State {
+        var listeners: [Name: [Listener]] = [:]
+        var waiting = Backlog<Name>()
+    }
+
+    /// A buffer returns when the logs have written its last batch. One download may exceed the limit.
+    let memory: BufferPool
+    private let bucket: RelayStore
+    private let breaker: RelayBreaker
+    private let keys: RelayKeys
+    private let state = Locked(State())
+
+    /// The largest object with the largest usual request. Beyond it, a reference is taken for a mistake.
+    private static let largestByteCount = 256 << 20
+
+    init(_ bucket: RelayStore, _ breaker: RelayBreaker, _ keys: RelayKeys, memoryByteCount: Int) {
+        self.bucket = bucket
+        self.breaker = breaker
+        self.keys = keys
+        memory = BufferPool(limitByteCount: memoryByteCount, keptByteCount: memoryByteCount / 4)
+    }
+
+    /// Queues a download for `startWaiting`.
+    /// - Parameter listener: called once, on any thread.
+    func add(_ name: Name, _ listener: @escaping Listener) {
+        guard name.span.count <= Self.largestByteCount else {
+            return listener(.failure(ObjectStoreError(.damaged, "an object has \(name.span.count) bytes")))
+        }
+        state.withLock { state in
+            if state.listeners[name] == nil { state.waiting.append(name) }
+            state.listeners[name, default: []].append(listener)
+        }
+    }
+
+    /// - Returns: false if downloads still wait for memory.
+    func startWaiting() -> Bool {
+        while let (name, buffer) = state.withLock({ takeNext(&$0) }) {
+            guard let buffer else {
+                finish(name, .failure(ObjectStoreError(.cancelled, "the download is no longer needed")))
+                continue
+            }
+            let key = keys.key(of: name.object, from: name.leader)
+            bucket.run(.get) { [breaker] store throws(ObjectStoreError) -> IOBuffer in
+                try breaker.check(name.period)
+                let target = BufferSlice(buffer, 0..<name.span.count)
+                let count = try store.read(key, at: Int64(name.span.lowerBound), into: target)
+                guard count == target.byteCount else { throw .wrongBytes(in: key) }
+                return buffer
+            } then: { [self] in
+                finish(name, $0)
+            }
+        }
+        return state.withLock { $0.waiting.isEmpty }
+    }
+
+    /// A cancelled download gets no buffer.
+    private func takeNext(_ state: inout State) -> (Name, IOBuffer?)? {
+        guard let name = state.waiting.first else { return nil }
+        let isWanted = breaker.isWorking(since: name.period)
+        if isWanted, memory.usedByteCount >= memory.limitByteCount { return nil }
+        _ = state.waiting.removeFirst()
+        return (name, isWanted ? memory.takeAlways(byteCount: name.span.count) : nil)
+    }
+
+    private func finish(_ name: Name, _ result: Result<IOBuffer, ObjectStoreError>) {
+        for listener in state.withLock({ $0.listeners.removeValue(forKey: name) }) ?? [] { listener(result) }
+    }
+
+    /// The node stops, and the listeners hold its lanes.
+    func close() { state.withLock { $0 = State() } }
+}

@@ -1,0 +1,60 @@
+import Base
+import LogStorage
+import ObjectStore
+import RecordFormat
+import Replication
+import SimulationKit
+import SystemIO
+import Testing
+
+@testable import Broker
+
+@Suite("Objects of replication")
+struct RelayObjectTests {
+    private let object = RecordReference.Object(milliseconds: 1_800_000_000_000, nonce: 7)
+
+    @Test("Each follower finds its pieces, with few requests and bytes", arguments: [1, 3, 10] as [Int32])
+    func layout(brokersInRack: Int32) throws {
+        var random = SeededGenerator(seed: 1)
+        let log = IOBuffer(copying: (0..<20_000).map { _ in UInt8(truncatingIfNeeded: random.next()) })
+        let file = try SimulatedDisk(seed: 1, clock: SimulatedClock()).mount().open("/log", .createNew)
+        try file.write([BufferSlice(log)], at: 0)
+        let ranges = (0..<400).map { $0..<$0 + Int.random(in: 2..<19_000, using: &random) }
+        let pieces = ranges.map { range in
+            let followers = [Int32(100), 200].map { $0 + Int32.random(in: 0..<brokersInRack, using: &random) }
+            var piece = ObjectPiece(for: followers.shuffled(using: &random))
+            for part in [range.prefix(1), range.dropFirst()] {
+                piece.append(LogSlice(file, part, offsets: Offset.zero..<Offset.zero))
+            }
+            return piece
+        }
+        let layout = ObjectLayout(pieces)
+        var (reader, stored) = (PartReader(layout.parts), [UInt8]())
+        while let next = try reader.next() { stored += [UInt8](copying: next.bytes) }
+        var spans: [Int32: Set<Range<Int>>] = [:]
+        for (index, references) in try layout.references(to: object).enumerated() {
+            let expected = [UInt8](copying: log.bytes(ranges[index]))
+            let checksum = CRC32C.checksum(log.bytes(ranges[index]))
+            for (follower, reference) in zip(pieces[index].followers, references) {
+                #expect(Array(stored[reference.batches]) == expected && reference.checksum == checksum)
+                #expect(reference.batches.clamped(to: reference.span) == reference.batches)
+                spans[follower, default: []].insert(reference.span)
+            }
+        }
+        #expect(spans.count == 2 * Int(brokersInRack))
+        #expect(spans.values.allSatisfy { $0.count <= Int(brokersInRack) })
+        let downloaded: Int = spans.values.joined().map(\.count).reduce(0, +)
+        #expect(downloaded <= (brokersInRack < 10 ? 2 : 4) * stored.count)
+    }
+
+    @Test("Only the keys that a cluster writes are its own", arguments: ["abc", "../segments", "a/b", "é"])
+    func keys(clusterID: String) {
+        let keys = RelayKeys(clusterID: clusterID)
+        let key = keys.key(of: object, from: 3)
+        #expect(keys.object(at: key) == object && key.split(separator: "/").count == 3)
+        let others = ["abd", clusterID + "/1"].map { RelayKeys(clusterID: $0).key(of: object, from: 3) }
+        for other in others + [key + ".copy", key + "/1", keys.prefix + "2027-1-1", keys.prefix] {
+            #expect(keys.object(at: other) == nil)
+        }
+    }
+}
