@@ -55,7 +55,7 @@ struct OperatorActions {
     /// Switches replication through the bucket, mostly on, and draws a rack for the leaders.
     func changeZoneSettings() throws {
         for topic in [ClusterSimulation.topic, site.topic] {
-            let settings = [
+            let settings: KeyValuePairs = [
                 "dmq.replica.bucket.enable": "\(simulation.random.chance(4, in: 5))",
                 "dmq.leader.rack": ["a", "b", "c", "missing", ""][Int(simulation.random.next() % 5)],
             ]
