@@ -61,7 +61,7 @@ final class ShippedCluster {
         "share.coordinator.snapshot.update.records.per.snapshot": "20", "default.replication.factor": "3",
     ]
 
-    /// - Parameter hasLaterFeatures: false replays a seed that has found a fault before the last three features.
+    /// - Parameter hasLaterFeatures: false replays a seed from before the last three features.
     init(seed: UInt64, hasLaterFeatures: Bool = true) throws {
         var random = SeededGenerator(seed: seed ^ 0x5419)
         let features = Feature.allCases.filter {

@@ -55,7 +55,7 @@ final class RelayedCluster: @unchecked Sendable {
 
     private func tamper() {
         if foreignKeys.count == 2, let own = ownKeys.first {
-            // Somebody has saved a copy beside the object.
+            // An operator has saved a copy beside the object.
             foreignKeys.append(own + ".copy")
             store.objects[own + ".copy"] = [1]
         }

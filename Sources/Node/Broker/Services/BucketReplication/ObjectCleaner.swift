@@ -50,13 +50,13 @@ final class ObjectCleaner: Sendable {
     func noteBrokerChange() { state.withLock { $0.shouldList = true } }
 
     func beginRound(wallClockMilliseconds now: Int64) {
-        let (due, pending): ([String], Set<String>?) = state.withLock { state in
+        let (due, pending): ([String], NameSet?) = state.withLock { state in
             let due = exchange(&state.old, with: exchange(&state.young, with: []))
             if !due.isEmpty { (state.shouldList, state.hasSeenObjects) = (true, true) }
             let lists = state.shouldList && !state.isListing && state.deletionCount == 0
             if lists { (state.shouldList, state.isListing) = (false, true) }
             state.deletionCount += due.count
-            return (due, lists ? Set(due + state.old) : nil)
+            return (due, lists ? NameSet(due + state.old) : nil)
         }
         if let pending {
             let age = roundMilliseconds * Self.leftoverRoundCount
@@ -79,7 +79,7 @@ final class ObjectCleaner: Sendable {
         }
     }
 
-    private func findLeftovers(before time: UInt64, except pending: Set<String>) {
+    private func findLeftovers(before time: UInt64, except pending: NameSet) {
         bucket.run(.clean) { [self] store throws(ObjectStoreError) -> [String]? in
             try list(store, before: time)?.filter { !pending.contains($0) }
         } then: { [self] result in
