@@ -61,9 +61,31 @@ enum ClientOptions {
         _ command: ParsedCommand, propertiesName: String = "config", watchesAddresses: Bool = true,
         _ body: (Client) async throws -> Int32
     ) async throws -> Int32 {
-        let choice = try ClusterChoice(
+        let choice = try cluster(command, propertiesName: propertiesName)
+        return try await withClient(command, of: choice, watchesAddresses: watchesAddresses, body)
+    }
+
+    /// - Parameter rack: replaces `client.rack`.
+    static func cluster(_ command: ParsedCommand, propertiesName: String = "config", rack: String? = nil)
+        throws -> ClusterChoice
+    {
+        var pairs = command.texts("client-property")
+        if let rack {
+            if rack.allSatisfy(\.isWhitespace) {
+                throw CommandLineError.badValue(option: "--rack", value: rack, reason: "a rack needs a name")
+            }
+            pairs.append("client.rack=\(rack)")
+        }
+        return try ClusterChoice(
             profile: command.textIfGiven("profile"), bootstrap: command.textIfGiven("bootstrap"),
-            file: command.textIfGiven(propertiesName), pairs: command.texts("client-property"))
+            file: command.textIfGiven(propertiesName), pairs: pairs)
+    }
+
+    /// For a command that needs the properties too. Their file may be a pipe, which can be read only once.
+    static func withClient(
+        _ command: ParsedCommand, of choice: ClusterChoice, watchesAddresses: Bool = true,
+        _ body: (Client) async throws -> Int32
+    ) async throws -> Int32 {
         let properties = choice.properties
         let hasID = command.has("client-id")
         var configuration = try properties.configuration(
