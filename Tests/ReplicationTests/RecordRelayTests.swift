@@ -9,12 +9,14 @@ import Testing
 /// Each range is an object, and the test says when its upload and its download end.
 private final class ManualRelay: RecordRelay {
     var works = true
+    private(set) var missingStreams: Set<Int32> = []
     private(set) var objects: [[UInt8]] = []
     private var open: RelayedRange?
     private var downloads: [Int: (BufferSlice?, Duration) -> Void] = [:]
 
     func checkAvailability() -> Bool { works }
     func takesRecords(from leader: Int32) -> Bool { works }
+    func noteMissingStream(from leader: Int32) { missingStreams.insert(leader) }
 
     func send(_ batches: LogSlice, as range: RelayedRange) {
         open = range
@@ -110,6 +112,16 @@ struct RecordRelayTests {
         #expect(followerEnd == 4)
         relay.endDownload(1)
         #expect(followerEnd == 5 && fixture.isStreamed)
+    }
+
+    @Test("The relay learns that records bypass it while streams are off")
+    func withoutStreams() throws {
+        fixture.second.manager.settings.usesStreams = false
+        fixture.stream.close()
+        fixture.endFollowerTurn()
+        #expect(relay.missingStreams.isEmpty)
+        try fixture.fetchNewRecord()
+        #expect(relay.missingStreams == [1])
     }
 
     enum Event: CaseIterable { case failedDownload, overtakingRecords, election, shutdown }

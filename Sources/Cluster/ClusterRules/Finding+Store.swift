@@ -26,8 +26,8 @@ extension Finding {
                 .atRisk, .disk, "\(text) for \(brokerList(failing.map(\.node))): \(error)", remedy: remedy)
         }
         var transfer = finding(
-            "the cluster replicates directly, because the bucket fails",
-            remedy: "repair the bucket or the access to it, or set dmq.replica.bucket.enable=false"
+            "the cluster replicates directly, because the bucket cannot be used",
+            remedy: "correct that, or set dmq.replica.bucket.enable=false"
         ) { $0.relayFailure }
         transfer?.details = ["no record is at risk, but the traffic between racks rises"]
         let cleanup = finding(

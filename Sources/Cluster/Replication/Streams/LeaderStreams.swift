@@ -28,15 +28,19 @@ final class LeaderStreams {
 
     /// The stream that a replica can join now. Opens one for a later call if that is all that is missing.
     func stream(for replica: FollowerReplica, _ now: Duration) -> ReplicaStream? {
-        guard isOffered, context.settings.usesStreams, replica.fetchState.hasFetchedRecords,
-            replica.fetchState.streamTime <= now, replica.log.directory.failure == nil,
-            replica.assignment.inSyncReplicas.contains(context.nodeID)
+        guard isOffered, replica.fetchState.hasFetchedRecords else { return nil }
+        let relay = replica.assignment.isRelayed ? context.relay : nil
+        if !context.settings.usesStreams { relay?.noteMissingStream(from: leader) }
+        guard context.settings.usesStreams, replica.fetchState.streamTime <= now,
+            replica.log.directory.failure == nil, replica.assignment.inSyncReplicas.contains(context.nodeID)
         else { return nil }
         let lane = replica.fetchState.leaderLane ?? context.settings.lane
         if let known = streams.first(where: { $0.lane == lane }) {
             return known.takesPartitions ? known : nil
         }
-        if streams.count < Self.limit, retryTime <= now {
+        if streams.count >= Self.limit {
+            relay?.noteMissingStream(from: leader)
+        } else if retryTime <= now {
             let stream = ReplicaStream(to: leader, lane: lane, context, now: now)
             streams.append(stream)
             unopened.append(stream)

@@ -14,6 +14,9 @@ public protocol RecordRelay: AnyObject {
     /// Whether this broker wants the records of a leader through the relay.
     func takesRecords(from leader: Int32) -> Bool
 
+    /// Records for the relay were fetched, because streams are switched off or no further one may open.
+    func noteMissingStream(from leader: Int32)
+
     /// Takes the first batches of a range, and calls `RelayedRange.finish` later.
     func send(_ batches: LogSlice, as range: RelayedRange)
 

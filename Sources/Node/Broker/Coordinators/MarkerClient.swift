@@ -22,7 +22,9 @@ struct MarkerClient {
             }
         }
         for (peer, numbers) in elsewhere {
-            broker.core.peers.writeMarkers(end, to: numbers.map { partitions[$0] }, at: peer) { codes in
+            let led = numbers.map { partitions[$0] }
+            let use: PeerLinks.Use = led.contains(where: broker.core.isRelayed) ? .relayedWrites : .partitions
+            broker.core.peers.writeMarkers(end, to: led, at: peer, use) { codes in
                 for (number, code) in zip(numbers, codes) { answers.recordAnswer(code, number) }
             }
         }

@@ -12,7 +12,7 @@ extension PeerLinks {
     ///
     /// - Parameter reply: called once, on this lane, with a code for each partition.
     func writeMarkers(
-        _ end: TransactionEnd, to partitions: [TopicPartition], at peer: PeerBroker,
+        _ end: TransactionEnd, to partitions: [TopicPartition], at peer: PeerBroker, _ use: Use,
         reply: @escaping ([ErrorCode]) -> Void
     ) {
         let request = WriteTxnMarkersRequest(markers: [
@@ -25,7 +25,7 @@ extension PeerLinks {
                 }, coordinatorEpoch: end.coordinatorEpoch,
                 transactionVersion: Int8(clamping: end.transactionVersion))
         ])
-        ask(request, of: peer.id, at: peer.address, .partitions, milliseconds: Self.answerMilliseconds) {
+        ask(request, of: peer.id, at: peer.address, use, milliseconds: Self.answerMilliseconds) {
             var codes: [TopicPartition: ErrorCode] = [:]
             if case .success(let answer) = $0 {
                 for topic in answer.body.markers.flatMap(\.topics) {

@@ -18,12 +18,17 @@ struct ReplicaSettings {
         minimumInSyncReplicas = values[TopicSettings.minimumInSyncReplicas]
         throttledLeaders = values[TopicSettings.leaderThrottledReplicas]
         throttledFollowers = values[TopicSettings.followerThrottledReplicas]
-        isRelayed = values[TopicSettings.replicatesThroughBucket] && InternalTopic(name: topic) == nil
+        isRelayed = values.isRelayed(topic)
         localRetention = values[TopicSettings.remoteStorageEnable] ? values.localRetention : nil
     }
 }
 
 extension TopicSettingValues {
+    /// Coordinators must not wait for a bucket, so internal topics ignore the setting.
+    func isRelayed(_ topic: String) -> Bool {
+        self[TopicSettings.replicatesThroughBucket] && InternalTopic(name: topic) == nil
+    }
+
     /// Records of other topics cannot be read without their schemas, so retention spares `_schemas`.
     func logConfiguration(of topic: String) -> LogConfiguration {
         var result = logConfiguration

@@ -249,7 +249,8 @@ final class BrokerLane: @unchecked Sendable {
         core.peerView = view
         // TCP retransmits ever more rarely, so a new connection is quicker once the peer is back.
         for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
-            core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
+            core.peers.abandon(
+                id, [.replicaFetches, .replicaProgress, .partitions, .relayedWrites], "it does not answer")
             core.peers.abandon(id, [.shareState, .queueFigures, .repairs], "it does not answer")
             core.replicas.closeStreams(from: id)
         }

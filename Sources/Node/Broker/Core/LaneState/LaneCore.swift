@@ -128,6 +128,11 @@ final class LaneCore: @unchecked Sendable {
     /// Whether the cluster has this partition, whichever broker leads it.
     func knows(_ partition: TopicPartition) -> Bool { image(of: partition) != nil }
 
+    /// Whether appends to a partition of any broker may wait for a `RecordRelay`.
+    func isRelayed(_ partition: TopicPartition) -> Bool {
+        metadata.topics[partition.topic].map { topicSettings($0).isRelayed($0.name) } ?? false
+    }
+
     /// What the metadata say about a partition.
     func image(of partition: TopicPartition) -> PartitionImage? {
         guard let topic = metadata.topics[partition.topic],

@@ -35,6 +35,8 @@ final class PeerLinks {
         case forwardedRecords
         /// Records that this broker writes itself, see `TopicWriter`.
         case ownRecords
+        /// Such records and transaction markers for topics whose replication waits for a `RecordRelay`.
+        case relayedWrites
         /// Requests to share coordinators, and questions to leaders that may have to ask one first.
         case shareState, queueFigures
         /// Questions about the progress of mirrors, and the group offsets that they copy.
@@ -67,7 +69,7 @@ final class PeerLinks {
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
                 .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .repairs,
-                .replicaStream, .sharedReplicaStreams, .waiting:
+                .replicaStream, .sharedReplicaStreams, .relayedWrites, .waiting:
                 false
             }
         }

@@ -55,7 +55,8 @@ struct LeaderClient {
             ])
         broker.core.peers.ask(
             request, versions: 3...ForwardedRecords.newestVersion, of: peer.id, at: peer.address,
-            .ownRecords, milliseconds: PeerLinks.answerMilliseconds
+            broker.core.isRelayed(partition) ? .relayedWrites : .ownRecords,
+            milliseconds: PeerLinks.answerMilliseconds
         ) { result in
             let response = (try? result.get())?.body.responses.first?.partitionResponses.first
             done(response?.errorCode ?? .networkException, response?.baseOffset ?? .zero)

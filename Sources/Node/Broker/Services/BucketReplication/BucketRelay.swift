@@ -89,11 +89,19 @@ final class BucketRelay: LaneService, RecordRelay {
         return false
     }
 
-    /// Brokers without racks may well be in different zones.
-    func takesRecords(from leader: Int32) -> Bool {
-        let rack = core.metadata.brokers[core.nodeID]?.rack ?? ""
-        return (rack.isEmpty || core.metadata.brokers[leader]?.rack != rack) && checkAvailability()
+    func takesRecords(from leader: Int32) -> Bool { isFar(leader) && checkAvailability() }
+
+    func noteMissingStream(from leader: Int32) {
+        guard isFar(leader) else { return }
+        let need =
+            core.replicas.settings.usesStreams
+            ? "the same dmq.lanes on all brokers"
+            : "dmq.replica.stream.enable=true and replica.fetch.min.bytes=1"
+        breaker.noteObstacle("replication through the bucket needs \(need)", now: core.lane.now)
     }
+
+    /// Brokers without racks may well be in different zones.
+    private func isFar(_ broker: Int32) -> Bool { core.racks.number(ofBroker: broker) != .own }
 
     func send(_ batches: LogSlice, as range: RelayedRange) { uploads?.send(batches, as: range, limits) }
 

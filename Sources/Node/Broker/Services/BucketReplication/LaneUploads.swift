@@ -13,6 +13,7 @@ final class LaneUploads: @unchecked Sendable {
         let period: Int
         let timers: [TimerID]
         var ranges: [RelayedRange] = []
+        var outcome: ObjectAssembler.Outcome?
     }
 
     private let node: NodeRelay
@@ -67,13 +68,19 @@ final class LaneUploads: @unchecked Sendable {
     }
 
     private func finish(_ number: Int, _ outcome: ObjectAssembler.Outcome) {
-        guard let upload = uploads.removeValue(forKey: number) else { return }
+        guard let upload = uploads[number], upload.outcome == nil else { return }
+        uploads[number]?.outcome = outcome
         for timer in upload.timers { lane.cancel(timer) }
         if case .failure(let error) = outcome {
             node.breaker.noteFailure(error, in: upload.period, now: lane.now)
         }
-        let references = try? outcome.get()
-        for range in upload.ranges { range.finish(references?[range.place.piece] ?? []) }
+        // In the order of the objects, so that all references to one leave together. A follower would
+        // otherwise download it again for the partitions that have waited for an earlier one.
+        while let (oldest, ended) = uploads.min(by: { $0.key < $1.key }), let result = ended.outcome {
+            uploads[oldest] = nil
+            let references = try? result.get()
+            for range in ended.ranges { range.finish(references?[range.place.piece] ?? []) }
+        }
     }
 
     /// The node stops. The open object is dropped, because it keeps files of logs open.

@@ -21,6 +21,7 @@ final class RelayBreaker: Sendable {
         var resumeTime: UInt64 = 0
         /// When records last had to go directly.
         var bypassTime: UInt64?
+        var obstacle: (reason: String, time: UInt64)?
     }
 
     /// Counts the changes between working and suspended, so it is even while the bucket works.
@@ -28,8 +29,10 @@ final class RelayBreaker: Sendable {
     private let state: Locked<State>
     private let logger: Logger
 
-    /// After so long without a failure the pauses begin anew, and without records health is silent.
-    private static let memoryMilliseconds: Int64 = 60_000
+    /// After working for so long the pauses begin anew, so that rare slow requests cost only the first one.
+    private static let stableMilliseconds: Int64 = 5_000
+    /// Health is silent once no records have gone directly for so long.
+    private static let reportMilliseconds: Int64 = 60_000
 
     /// - Parameter lastingFailure: why the bucket will never work.
     init(lastingFailure: String? = nil, _ logger: Logger) {
@@ -53,10 +56,16 @@ final class RelayBreaker: Sendable {
     /// Why records go directly; nil if none do.
     func failure(now: UInt64) -> String? {
         state.withLock { state in
-            guard !isWorking, let time = state.bypassTime else { return nil }
-            return now < time.adding(milliseconds: Self.memoryMilliseconds) ? state.reason : nil
+            func isRecent(_ time: UInt64?) -> Bool {
+                time.map { now < $0.adding(milliseconds: Self.reportMilliseconds) } ?? false
+            }
+            if !isWorking, isRecent(state.bypassTime) { return state.reason }
+            return isRecent(state.obstacle?.time) ? state.obstacle?.reason : nil
         }
     }
+
+    /// Some records go directly although the bucket may work.
+    func noteObstacle(_ reason: String, now: UInt64) { state.withLock { $0.obstacle = (reason, now) } }
 
     func noteFailure(_ error: ObjectStoreError, in begun: Int, now: UInt64) {
         // The bucket is not to blame if a log was truncated, or the node stops.
@@ -64,7 +73,7 @@ final class RelayBreaker: Sendable {
         let isFirst = state.withLock { state in
             guard isWorking(since: begun) else { return false }
             changeCount.add(1, ordering: .relaxed)
-            if now > state.resumeTime.adding(milliseconds: Self.memoryMilliseconds) { state.pauses.reset() }
+            if now > state.resumeTime.adding(milliseconds: Self.stableMilliseconds) { state.pauses.reset() }
             (state.reason, state.bypassTime) = (error.description, now)
             state.failureCount += 1
             state.probeTime = now.adding(milliseconds: state.pauses.next())
