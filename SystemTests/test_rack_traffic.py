@@ -1,5 +1,6 @@
 """Racks of clients, reads in the rack, and the bytes that brokers count between racks."""
 
+import asyncio
 import contextlib
 import re
 import socket
@@ -7,6 +8,7 @@ import struct
 import urllib.request
 from collections import Counter
 
+import aiokafka
 import confluent_kafka
 import kafka
 import pytest
@@ -44,7 +46,8 @@ class Zones(Cluster):
         self.leader, self.near, self.far = self.partitions("events")[0]["replicas"]
 
     def settings_of(self, node):
-        return {**super().settings_of(node), "broker.rack": f"zone-{node}"}
+        own = {"broker.rack": f"zone-{node}", "dmq.isolation.file": self.folder / f"isolation-{node}"}
+        return {**super().settings_of(node), **own}
 
     def change(self, setting):
         self.dmq("config", "set", "--broker", "all", setting)
@@ -86,6 +89,15 @@ def kafka_python(cluster):
         consumer.assign([partition])
         consumer.seek(partition, 0)
         assert [next(consumer).offset for _ in range(COUNT)] == list(range(COUNT))
+
+
+def ignores_redirects(cluster):
+    async def read():
+        settings = {"bootstrap_servers": cluster.bootstrap, "auto_offset_reset": "earliest"}
+        async with aiokafka.AIOKafkaConsumer("events", **settings) as consumer:
+            return [(await consumer.getone()).offset for _ in range(COUNT)]
+
+    assert asyncio.run(asyncio.wait_for(read(), PATIENCE_SECONDS)) == list(range(COUNT))
 
 
 def swift(cluster):
@@ -159,7 +171,7 @@ def test_clients_read_in_their_rack_and_each_transfer_is_counted_once(system):
 
     for reader in (librdkafka, kafka_python, swift, backup):
         assert set(cluster.caused_by(reader)) == {(near, "consume", "same_rack")}, reader
-    for reader in (rest, mirror, share_consumer):
+    for reader in (rest, mirror, share_consumer, ignores_redirects):
         assert set(cluster.caused_by(reader)) == {(leader, "consume", "other_rack")}, reader
 
     # By now the leader pushes its records.
@@ -183,9 +195,28 @@ def test_clients_read_in_their_rack_and_each_transfer_is_counted_once(system):
     assert set(cluster.caused_by(librdkafka)) == {(near, "consume", "same_rack")}
 
     totals = cluster.counts("dmq_traffic_bytes_total", "")
-    cluster.dmq("topic", "delete", "events", "--yes")
+    cluster.dmq("topic", "delete", "events")
     wait_for("the deletion", lambda: not cluster.counts())
     assert cluster.counts("dmq_traffic_bytes_total", "") >= totals
+
+
+@pytest.mark.alone
+@pytest.mark.seconds(15)
+def test_consumers_leave_a_follower_that_is_cut_off(system):
+    cluster = Zones(system)
+    leader, near, far = cluster.leader, cluster.near, cluster.far
+    cluster.change(f"dmq.client.racks=127.0.0.0/8=zone-{near}")
+    size = cluster.caused_by(Cluster.fill, COUNT)[leader, "produce", "other_rack"]
+    commands = [
+        ["kcat", "-C", "-t", "events", "-c", 2 * COUNT],
+        [system.dmq, "consume", "events", "-n", 2 * COUNT],
+    ]
+    readers = [system.start("reader", *words, "-b", cluster.bootstrap)[0] for words in commands]
+    wait_for("both readers", lambda: cluster.counts()[near, "consume", "same_rack"] >= 2 * size)
+    (cluster.folder / f"isolation-{near}").write_text(f"{leader} {far}")
+    wait_for("the isolation", lambda: "is cut off" in cluster.log(near))
+    cluster.fill(COUNT)
+    assert [reader.wait(PATIENCE_SECONDS) for reader in readers] == [0, 0]
 
 
 def test_a_new_cluster_keeps_its_default_in_snapshots_and_a_file_overrides_it(system):
