@@ -105,10 +105,10 @@ def test_a_restore_carries_the_settings_about_zones_and_a_mirror_does_not(system
     source.write("abc")
     source.dmq("backup copy")
 
-    restored = Racks(system, WITHOUT_BALANCER, [2])
-    restored.run("restore copy")
+    restored = Racks(system, {**WITHOUT_BALANCER, "default.replication.factor": 1}, [2])
+    restored.dmq("restore", system.folder / "copy")
     restored.catch_up()
-    assert [one["replicas"][0] for one in restored.partitions("t")] == [2] * 4
+    assert [one["replicas"] for one in restored.partitions("t")] == [[2]] * 4
     assert "true" in restored.run("config get --topic t dmq.replica.bucket.enable")
 
     mirrored.dmq(f"mirror create m --source {source.address} --topic t")
