@@ -23,6 +23,7 @@ final class ReplicaContext {
     var mayThrottle = false
     var hasBalancerCopies = false
     var copiedByteCount = 0
+    var countReceived: ReplicaManager.ReceivedRecordsCounter?
     var settings = ReplicationSettings()
     /// Of registered brokers that are neither fenced nor in controlled shutdown, by node ID.
     var brokerEpochs: [Int32: Int64] = [:]
@@ -38,6 +39,7 @@ final class ReplicaContext {
     var tracksEligibleLeaders = false
     /// See `ReplicaManager.onUploadedRecords`.
     var prepareSkip: ((FollowerReplica) -> Void)?
+    var relay: (any RecordRelay)?
     /// Of the last request.
     var lastNumber: UInt64 = 0
 

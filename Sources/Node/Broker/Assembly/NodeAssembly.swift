@@ -37,6 +37,7 @@ final class NodeAssembly: @unchecked Sendable {
             NodeTLSWatch.self,
             BalancerService.self,
             TieringService.self,
+            BucketRelay.self,
             IntegrityService.self,
             MirrorService.self,
             SchemaService.self,
@@ -139,7 +140,7 @@ final class NodeAssembly: @unchecked Sendable {
                 platform.resolver, seed: SystemRandom.seed())
             let core = LaneCore(
                 configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
-                peers: peers, topicNumbers: lanes.topicNumbers,
+                peers: peers, topicNumbers: lanes.topicNumbers, rackNumbers: lanes.rackNumbers,
                 coldReader: platform.coldReader ?? .on(platform.workers), logger: logger)
             let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
             try broker.attach()

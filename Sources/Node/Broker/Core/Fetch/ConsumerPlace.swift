@@ -1,11 +1,12 @@
 internal import ClusterMetadata
+internal import LogStorage
 internal import RecordFormat
 internal import Replication
 internal import Settings
 
 /// Where a consumer is whose replicas are chosen by rack.
 struct ConsumerPlace: Sendable {
-    /// `client.rack`.
+    /// From `client.rack` or `dmq.client.racks`; never this broker's rack.
     let rack: String
     /// The name of the listener over which the consumer reaches brokers.
     let listener: String
@@ -21,14 +22,14 @@ struct ConsumerPlace: Sendable {
             else { return nil }
             return broker.rack
         }
-        // The leader is the best of its rack.
-        guard rackOf(core.nodeID) != rack, leader.inSyncReplicas.contains(where: { rackOf($0) == rack })
-        else {
-            return nil
-        }
+        guard leader.inSyncReplicas.contains(where: { rackOf($0) == rack }) else { return nil }
         let completeness = core.image(of: leader.partition).map { core.metadata.completeness(of: $0) }
+        let uploaded = leader.log.isTiered ? CommittedLog(leader.partition, core.metadata) : nil
+        let uploadedEnd = uploaded?.manifest.endOffset ?? .zero
+        let isUploaded = leader.log.earliestOffset <= fetchOffset && fetchOffset < uploadedEnd
         return ReplicaSelector.nearest(
-            to: rack, from: fetchOffset, leader.followerStatus(now: core.monotonicTime),
+            to: rack, from: fetchOffset, isUploaded: isUploaded,
+            leader.followerStatus(now: core.monotonicTime),
             rackOf: { completeness?.isComplete($0) == false ? nil : rackOf($0) })
     }
 }
