@@ -47,6 +47,10 @@ def test_leaders_follow_the_rack_without_the_balancer(system):
     cluster = Racks(system, WITHOUT_BALANCER, [2, 3, 4])
     cluster.run("topic create events -p 4 -r 3 -c dmq.leader.rack=c")
     cluster.run("topic alter events -p 6")
+    cluster.expect("events", {3: 3, 4: 3})
+    cluster.run("topic alter events -c dmq.leader.rack=a")
+    cluster.expect("events", {1: 6})
+    cluster.run("topic alter events -c dmq.leader.rack=c")
     cluster.run("topic create wide -p 6 -r 4")
     cluster.run("topic alter wide -c dmq.leader.rack=c")
     cluster.expect("events", {3: 3, 4: 3})
@@ -57,6 +61,7 @@ def test_leaders_follow_the_rack_without_the_balancer(system):
     wait_for("the rack's other broker", lambda: cluster.leaders("wide") == {4: 6})
     cluster.stop(4, kills=True)
     wait_for("other racks", lambda: set(cluster.leaders("events")) <= {1, 2})
+    assert len(cluster.leaders("events")) == 2, "the previous rack has got all leaders"
     cluster.fill(100)
     cluster.start(3, 4)
     cluster.expect("events", {3: 3, 4: 3})
@@ -64,7 +69,7 @@ def test_leaders_follow_the_rack_without_the_balancer(system):
 
     cluster.run("topic alter events -r 1 -c dmq.leader.rack=b")
     cluster.expect("events", {2: 6}, replicas=1)
-    cluster.run("topic alter events -c dmq.leader.rack=C")
+    assert 'no broker has the rack "C"' in cluster.run("topic alter events -c dmq.leader.rack=C")
     cluster.catch_up()
     assert f'{UNKNOWN}: "C" of topic events' in cluster.health()
     assert UNKNOWN in json.dumps(cluster.http(1, "/api/v1/overview")[1])
@@ -74,6 +79,13 @@ def test_leaders_follow_the_rack_without_the_balancer(system):
     cluster.run("topic alter events -r 2")
     cluster.expect("events", {3: 3, 4: 3}, replicas=2)
     assert "dmq.leader.rack" not in cluster.health()
+
+    cluster.run("broker cordon 1")
+    cluster.run("topic alter wide -c dmq.leader.rack=a")
+    cluster.catch_up()
+    assert '"a" of topic wide (only cordoned ones' in cluster.health()
+    cluster.run("broker uncordon 1")
+    cluster.expect("wide", {1: 6}, replicas=4)
 
     cluster.run("topic delete wide")
     cluster.run("broker drain 3")

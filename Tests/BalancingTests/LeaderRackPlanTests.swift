@@ -77,6 +77,28 @@ struct LeaderRackPlanTests {
         #expect(cluster.leaderCounts(of: "free") == [8, 8, 8])
     }
 
+    @Test func aCordonedRackChangesNothing() {
+        var cluster = ModelCluster(brokerCount: 3, rackCount: 3)
+        cluster.addTopic("pinned", Array(repeating: [2, 3, 1], count: 2))
+        cluster.addTopic("free", partitions: 3)
+        cluster.state.topics[0].leaderRack = "rack-0"
+        cluster[broker: 1].isCordoned = true
+        cluster.settleWithController()
+        #expect(cluster.leaderCounts(of: "pinned") == [0, 1, 1])
+        #expect(cluster.leaderCounts(of: "free") == [1, 1, 1])
+    }
+
+    @Test func aFullDiskGivesOtherTopicsAwayFirst() {
+        var cluster = ModelCluster(brokerCount: 2, rackCount: 2)
+        cluster.addTopic("pinned", Array(repeating: [1], count: 6))
+        cluster.addTopic("free", Array(repeating: [1], count: 3))
+        cluster.state.topics[0].leaderRack = "rack-0"
+        cluster.updatePartitions { $0.load.byteCount = gibibyte }
+        for id: Int32 in [1, 2] { cluster.giveDisks(id, [10 * gibibyte]) }
+        let moved = cluster.plan().moves.filter { $0.reason == .diskSpace }.map(\.partition.topic)
+        #expect(moved == ["free", "free"])
+    }
+
     @Test func aDrainLeavesTheRackOnlyWithItsLastBroker() {
         var cluster = pinned(replicas: 1)
         cluster.settleWithController()

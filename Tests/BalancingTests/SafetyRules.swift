@@ -34,8 +34,10 @@ struct SafetyRules {
         if [MoveReason.lostBroker, .drain, .diskSpace].contains(move.reason) { return false }
         func isInside(_ id: Int32) -> Bool { brokers[id]?.rack == rack }
         guard partition.replicas.contains(where: isInside) else { return false }
-        if case .leader(_, let id) = move.action { return !isInside(id) }
         if isInside(partition.replicas[0]) { return !isInside(move.replicas[0]) }
+        if case .leader = move.action {
+            return partition.replicas.contains { isInside($0) && !brokers[$0]!.isCordoned && !mustLeave($0) }
+        }
         return !move.replicas.contains(where: isInside)
     }
 

@@ -109,6 +109,7 @@ enum TopicCommand {
                 $0, partitions: command.integerIfGiven("partitions").map { Int32($0) },
                 replicationFactor: command.integerIfGiven("replicas").map { Int16($0) }, settings: settings)
         }
+        await LeaderRackWarning.show(for: settings, admin)
         let results = try await admin.createTopics(topics, onlyValidates: command.flag("dry-run"))
         if !command.flag("dry-run") {
             await admin.waitUntilKnown(topics: results.filter { (try? $0.value.get()) != nil }.map(\.key))
@@ -167,11 +168,8 @@ enum TopicCommand {
 
     private static func alter(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws -> Bool
     {
-        var changes: [(name: String, change: ConfigChange)] = []
-        for text in command.texts("config") {
-            let setting = Setting.stored(try Setting.parse(text), .topic)
-            changes.append((setting.name, .set(setting.value)))
-        }
+        let settings = try command.texts("config").map { Setting.stored(try Setting.parse($0), .topic) }
+        var changes: [(name: String, change: ConfigChange)] = settings.map { ($0.name, .set($0.value)) }
         changes += command.texts("delete-config").map { ($0, .delete) }
         let partitions = command.integerIfGiven("partitions").map { Int32($0) }
         let replicas = command.integerIfGiven("replicas").map { Int($0) }
@@ -181,6 +179,7 @@ enum TopicCommand {
         }
         // The partition of a group or transactional ID depends on their number.
         if partitions != nil { try await InternalTopics.check(command.arguments, command, admin) }
+        await LeaderRackWarning.show(for: settings, admin)
         var isClean = true
         var failures: [String: any Error] = [:]
         if let replicas {

@@ -35,7 +35,11 @@ enum DiskRelief {
     private static func relieve(_ disk: Int, _ residents: [Resident], _ layout: inout Layout) {
         let capacity = layout.disks.all[disk].capacity
         var excess: Double { layout.disks.all[disk].remaining - capacity * Disks.comfortableShare }
-        for staysOnBroker in [true, false] {
+        // Replicas that a leader rack needs go last, because they may have to leave that rack.
+        let unpinned = residents.filter { layout.pinnedRack($0.partition, $0.replica) == nil }
+        var passes = [(residents, true), (unpinned, false)]
+        if unpinned.count < residents.count { passes.append((residents, false)) }
+        for (residents, staysOnBroker) in passes {
             // The largest replicas that do not free more than needed, then the smallest of the others.
             for resident in residents where resident.byteCount <= excess {
                 move(resident, from: disk, staysOnBroker: staysOnBroker, &layout)

@@ -1,8 +1,9 @@
 /// Gives each partition a replica in the rack that its topic prefers for leaders. The controller elects it.
 enum LeaderRackRepair {
     static func plan(_ layout: inout Layout) {
-        // Health reports a rack without brokers.
-        let open = Set(layout.holders.filter { !layout.isBeingEmptied($0) })
+        // Health reports a rack without open brokers. One that has not reported its disks may be full.
+        let open = Set(
+            layout.holders.filter { !layout.isBeingEmptied($0) && layout.cluster.brokers[$0].hasLoadReport })
         let racks = Set(open.map { layout.brokers[$0].rack })
         for topic in layout.topics.indices {
             guard let rack = layout.leaderRacks[topic], racks.contains(rack) else { continue }
@@ -20,8 +21,7 @@ enum LeaderRackRepair {
                         && layout.disks.hasRoom(on: $0, for: state.byteCount, upTo: Disks.comfortableShare)
                 }
                 if let target {
-                    layout.putFirst(partition, replica)
-                    layout.copy(partition, state.replicas.lowerBound, to: target, .leaderRack)
+                    layout.copy(partition, replica, to: target, .leaderRack)
                 } else {
                     layout.block(partition, .noSpace, .leaderRack)
                 }

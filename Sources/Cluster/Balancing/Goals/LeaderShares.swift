@@ -3,7 +3,7 @@ internal import Base
 /// Lets the topics without a leader rack make up for those with one: a broker in a preferred rack counts as
 /// if it led some more partitions of each of them.
 ///
-/// These surcharges do not depend on which replicas lead, so evening out the counts still comes to an end.
+/// These surcharges do not depend on the leaders that a plan chooses, so evening out the counts still ends.
 struct LeaderShares {
     /// By broker: the surcharge for each partition of a topic. Empty if there is nothing to make up for.
     private var rates: [Double] = []
@@ -16,7 +16,7 @@ struct LeaderShares {
         var freeCount = 0
         for (partitions, rack) in zip(layout.topics, layout.leaderRacks) {
             if let rack {
-                pinnedCounts[rack, default: 0] += partitions.count { layout.count(inRack: rack, $0) > 0 }
+                pinnedCounts[rack, default: 0] += partitions.count { layout.isLed(from: rack, $0) }
             } else {
                 freeCount += partitions.count
             }

@@ -24,21 +24,15 @@ extension Layout {
         put(partition, replica, on: disks.roomiest(of: target, for: partitions[partition].byteCount))
     }
 
-    /// Plans that a replica becomes the preferred leader.
+    /// Plans that a replica becomes the preferred leader. The others keep their order.
     mutating func elect(_ partition: Int, _ replica: Int, _ reason: MoveReason) {
-        let (source, target) = (preferredLeader(of: partition), replicas[replica].broker)
-        putFirst(partition, replica)
-        recordMove(partition, .leader(from: brokers[source].id, to: brokers[target].id), reason, copyCount: 0)
-    }
-
-    /// Changes the layout only. The other replicas keep their order.
-    mutating func putFirst(_ partition: Int, _ replica: Int) {
         let (source, target) = (preferredLeader(of: partition), replicas[replica].broker)
         tally(-1, partition, leaderOn: source)
         tally(1, partition, leaderOn: target)
         for position in (partitions[partition].replicas.lowerBound..<replica).reversed() {
             replicas.swapAt(position, position + 1)
         }
+        recordMove(partition, .leader(from: brokers[source].id, to: brokers[target].id), reason, copyCount: 0)
     }
 
     /// Plans a move between two disks of a broker.

@@ -135,6 +135,15 @@ struct Layout {
         return isFirst || count(inRack: rack, partition) == 1 ? rack : nil
     }
 
+    /// Whether the preferred leader is in the topic's leader rack, or the controller will choose one there.
+    func isLed(from rack: Int, _ partition: Int) -> Bool {
+        partitions[partition].replicas.contains { replica in
+            let broker = brokers[replicas[replica].broker]
+            return broker.rack == rack
+                && (broker.isOpen || replica == partitions[partition].replicas.lowerBound)
+        }
+    }
+
     func keepsLeaderRack(_ partition: Int, moving replica: Int, to target: Int) -> Bool {
         pinnedRack(partition, replica).map { $0 == brokers[target].rack } ?? true
     }
@@ -163,11 +172,11 @@ struct Layout {
     /// Whether a replica of a free partition may take over from its preferred leader.
     func mayLead(_ partition: Int, _ replica: Int) -> Bool {
         let candidate = replicas[replica]
-        // The controller brings leaders into their rack, and would undo a move to any other.
-        if let rack = leaderRacks[partitions[partition].topic], count(inRack: rack, partition) > 0,
-            brokers[candidate.broker].rack != rack || brokers[preferredLeader(of: partition)].rack != rack
-        {
-            return false
+        if let rack = leaderRacks[partitions[partition].topic] {
+            // Only the controller brings leaders into their rack, and it would undo a move to any other.
+            let isInside = brokers[preferredLeader(of: partition)].rack == rack
+            if isInside != (brokers[candidate.broker].rack == rack) { return false }
+            if !isInside, isLed(from: rack, partition) { return false }
         }
         return partitions[partition].leader == preferredLeader(of: partition)
             && candidate.broker != preferredLeader(of: partition) && brokers[candidate.broker].acceptsLeaders

@@ -24,6 +24,8 @@ public struct PinLeaders: ControllerCommand {
     private var next = 0
     /// By broker: the preferred leaders of that topic, as far as they are decided. Nil until needed.
     private var topicCounts: [Int32: Int]?
+    /// How often this pass has begun a list of replicas with the same two brokers.
+    private var pairCounts: [[Int32]: Int] = [:]
 
     /// - Parameter elects: `auto.leader.rebalance.enable`. If false, only the order of the replicas changes.
     public init(_ topics: [TopicID], elects: Bool = true) {
@@ -82,10 +84,20 @@ public struct PinLeaders: ControllerCommand {
         transition.keepsLeader = true
         transition.successor = leader
         if let first {
+            if let second = chooseSecond(after: first, partition) { transition.prefer(second) }
             transition.prefer(first)
             allCounts[first, default: 0] += 1
         }
         return transition.record()
+    }
+
+    /// The second replica leads when the rack fails. Left alone, it would always be in the previous rack.
+    private mutating func chooseSecond(after first: Int32, _ partition: PartitionImage) -> Int32? {
+        if partition.placement.isByHand || Reassignment(of: partition).isUnderWay { return nil }
+        func count(_ id: Int32) -> Int { pairCounts[[first, id]] ?? 0 }
+        let second = partition.replicas.filter { $0 != first }.min { count($0) < count($1) }
+        if let second { pairCounts[[first, second], default: 0] += 1 }
+        return second
     }
 
     /// Counts the partitions that leave no choice, so that the others can make up for them.
