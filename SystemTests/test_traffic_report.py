@@ -124,6 +124,23 @@ def test_the_report_adds_up_all_brokers_and_its_advice_can_be_followed(system):
 
 
 @pytest.mark.seconds(3)
+def test_clients_that_cross_racks_although_they_have_one_get_advice(system):
+    cluster = RackedCluster(system, {**WITHOUT_BALANCER, "dmq.client.racks": "127.0.0.0/8=zone-1"})
+    cluster.run("topic create logs --partitions 3 --replication-factor 1")
+    cluster.write("logs")
+    for rack in RACKS.values():
+        cluster.run(f"consume logs -e --rack {rack}")
+    found = advice(cluster.traffic())
+    assert '"zone-1"' in found["dmq.client.racks"]["message"]
+    assert found["client.rack"]["topics"] == ["logs"]
+
+    cluster.run("config set --broker all replica.selector.class=")
+    remedy = eventually(lambda: advice(cluster.traffic()).get("replica.selector.class"))["remedy"]
+    cluster.run(remedy.removeprefix("dmq"))
+    eventually(lambda: "replica.selector.class" not in advice(cluster.traffic()))
+
+
+@pytest.mark.seconds(3)
 def test_the_report_names_only_topics_that_the_caller_may_describe(system):
     settings = {**SMALL_NODES, **SECURED_NODES, "sasl.mechanism.controller.protocol": "PLAIN"}
     cluster = RackedCluster(system, defaults=settings, listener="CLIENTS")

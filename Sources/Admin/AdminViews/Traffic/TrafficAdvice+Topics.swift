@@ -3,7 +3,7 @@ internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
 
-// Findings about the leaders, the producers and the replication of single topics.
+// Findings about the leaders, the clients and the replication of single topics.
 extension TrafficAdvice {
     /// A topic whose settings are known.
     struct ConfiguredTopic {
@@ -73,16 +73,20 @@ extension TrafficAdvice {
         return (known, unreadable)
     }
 
-    // MARK: Leaders and producers
+    // MARK: Leaders and their clients
 
-    /// A topic gets one of the two: with all leaders in one rack, producers have no choice of racks.
-    var leaderAndProducerFindings: [TrafficFinding] {
+    /// Leaders should go to their clients if most of those are in one rack, and otherwise the reverse.
+    var leaderAndClientFindings: [TrafficFinding] {
         var leaders: [ExactName: Saving] = [:]
-        var producers = Saving()
+        var (producers, consumers) = (Saving(), Saving())
         for topic in topics {
             if let (rack, amount) = bestLeaderRack(topic.flows) {
                 if rack.text != topic.leaderRack { leaders[rack, default: Saving()].add(amount, of: topic) }
-            } else if topic.leaderRack.isEmpty {
+                continue
+            }
+            if let amount = farReads(topic.flows) { consumers.add(amount, of: topic) }
+            // With all leaders in one rack, producers have no choice of racks.
+            if topic.leaderRack.isEmpty {
                 let led = Set(topic.flows.routes(of: .producing).map(\.target))
                 let amount = topic.flows.sum(.producing) { $0.reach == .crossRack && led.contains($0.source) }
                 if amount.rate > topic.flows.sum(.producing).rate * Self.strayShare {
@@ -94,7 +98,8 @@ extension TrafficAdvice {
             TrafficFinding(
                 setting: Self.leaderRackName, value: rack.text, topics: saving.topics, amount: saving.amount,
                 message:
-                    "most clients of \(saving.names) are in \(rack.text), and use leaders in other racks",
+                    "most clients of \(saving.names) are in \(rack.text), whose brokers could do all the "
+                    + "work of the leaders",
                 remedy: Self.command(saving.option, Self.leaderRackName, rack.text))
         }
         found.append(
@@ -104,16 +109,27 @@ extension TrafficAdvice {
                 message: "producers of \(producers.names) write to leaders in other racks",
                 remedy:
                     "for records without keys, give them partitioner.rack.aware=true and their client.rack"))
+        found.append(
+            TrafficFinding(
+                setting: "client.rack", topics: consumers.topics, amount: consumers.amount,
+                message:
+                    "consumers of \(consumers.names) read in other racks, although their racks are known",
+                remedy:
+                    "check that each rack has a replica of each partition, and that the consumers support and "
+                    + "have client.rack; queues always read from the leaders"))
         return found
+    }
+
+    /// Reads in other racks that the replica selector does not prevent; nil if there are few.
+    private func farReads(_ flows: TrafficFlows) -> TrafficAmount? {
+        guard readings.allSatisfy(\.hasRackReads) else { return nil }
+        let amount = flows.sum(.consuming) { $0.reach == .crossRack && hasBroker(in: $0.target) }
+        return amount.rate > flows.sum(.consuming).rate * Self.strayShare ? amount : nil
     }
 
     /// The rack with most of the traffic that only leaders serve, and what leaders there would save.
     private func bestLeaderRack(_ flows: TrafficFlows) -> (ExactName, TrafficAmount)? {
-        // Consumers that cross racks although they need not are those of a queue, or have no replica nearby.
-        let readsAtLeaders =
-            readings.allSatisfy(\.hasRackReads)
-            && flows.sum(.consuming) { $0.reach == .crossRack && hasBroker(in: $0.target) }.rate
-                > flows.sum(.consuming).rate * Self.strayShare
+        let readsAtLeaders = farReads(flows) != nil
         func served(_ isChosen: (_ client: ExactName?, TrafficReach) -> Bool) -> TrafficAmount {
             let writes = flows.sum(.producing) { isChosen($0.source, $0.reach) }
             return readsAtLeaders ? writes + flows.sum(.consuming) { isChosen($0.target, $0.reach) } : writes

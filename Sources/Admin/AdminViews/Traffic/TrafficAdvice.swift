@@ -22,6 +22,8 @@ struct TrafficAdvice {
     /// Less than this share of all traffic is not worth a change.
     private static let leastShare = 0.01
     static let shownNameCount = 3
+    /// What brokers call the racks that only clients name.
+    private static let otherRacks = ExactName("(other)")
 
     let flows: TrafficFlows
     let brokers: [TrafficSurvey.Broker]
@@ -43,9 +45,9 @@ struct TrafficAdvice {
     var findings: [TrafficFinding] {
         let whole = TrafficKind.allCases.reduce(0.0) { $0 + flows.sum($1).rate }
         let single: [TrafficFinding?] = [
-            unplacedClients, unplacedConsumers, strayClients, readsAtLeaders, bucket,
+            unplacedClients, unplacedConsumers, strayClients, strayNetworks, readsAtLeaders, bucket,
         ]
-        var found = single.compactMap(\.self) + leaderAndProducerFindings
+        var found = single.compactMap(\.self) + leaderAndClientFindings
         found.removeAll { $0.amount.rate <= whole * Self.leastShare }
         found.sort { $0.amount.rate > $1.amount.rate }
         if let unplacedBrokers { found.insert(unplacedBrokers, at: 0) }
@@ -106,17 +108,36 @@ struct TrafficAdvice {
     private var strayClients: TrafficFinding? {
         let strays = unknownClients.filter { $0.rack != nil }
         guard let first = strays.first, let name = first.rack else { return nil }
-        let other = ExactName("(other)")
-        var amount = flows.sum(.producing) { $0.source == other }
-        amount += flows.sum(.consuming) { $0.target == other }
-        // The names of zones differ in one letter, so the nearest spelling would be a guess.
-        let alike = rackNames.filter { Self.letters($0) == Self.letters(name) }
-        let value = alike.count == 1 ? alike[0] : nil
+        let (amount, value) = (trafficOfClients { $0 == Self.otherRacks }, rack(like: name))
         return TrafficFinding(
             setting: "client.rack", value: value, amount: amount,
             message: "clients name a rack that no broker has, such as \(quotedText(name)) at \(first.host)",
             remedy: value.map { "give that client client.rack=\($0)" }
                 ?? "if that is a mistake, correct their client.rack; the racks are \(rackList)")
+    }
+
+    /// Racks that brokers count by name although none of them is there come from the table of networks.
+    private var strayNetworks: TrafficFinding? {
+        guard readings.contains(where: \.hasClientRacks) else { return nil }
+        var strays = Set(flows.routes(of: .producing).compactMap(\.source))
+        strays.formUnion(flows.routes(of: .consuming).compactMap(\.target))
+        strays.subtract(rackNames.map(ExactName.init) + [Self.otherRacks])
+        let names = shortList(strays.sorted().map { quotedText($0.text) }, limit: Self.shownNameCount)
+        return TrafficFinding(
+            setting: "dmq.client.racks", amount: trafficOfClients { strays.contains($0) },
+            message: "the table of networks puts clients in \(names), where no broker is",
+            remedy: "if that is a mistake, correct dmq.client.racks; the racks are \(rackList)")
+    }
+
+    private func trafficOfClients(in isChosen: (ExactName) -> Bool) -> TrafficAmount {
+        let writes = flows.sum(.producing) { $0.source.map(isChosen) ?? false }
+        return writes + flows.sum(.consuming) { $0.target.map(isChosen) ?? false }
+    }
+
+    /// The names of zones differ in one letter, so the nearest spelling would be a guess.
+    private func rack(like name: String) -> String? {
+        let alike = rackNames.filter { Self.letters($0) == Self.letters(name) }
+        return alike.count == 1 ? alike[0] : nil
     }
 
     private static func letters(_ name: String) -> String {

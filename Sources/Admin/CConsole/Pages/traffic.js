@@ -62,6 +62,6 @@ function advice({ findings, unadvisedTopics }, amount) {
         // A remedy may end with a command, and a full stop would be copied with it.
         findings.map((finding) => note('advice', data(sentence(finding.message + size(finding))),
             data(sentence(finding.remedy).slice(0, -1)))),
-        unadvisedTopics.length > 0 && note('advice', 'Topics whose settings you cannot read get no advice.',
+        unadvisedTopics.length > 0 && note('advice', 'Topics whose settings cannot be read get no advice.',
             data(unadvisedTopics.join(', '))));
 }
