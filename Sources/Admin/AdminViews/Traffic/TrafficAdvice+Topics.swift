@@ -115,8 +115,8 @@ extension TrafficAdvice {
                 message:
                     "consumers of \(consumers.names) read in other racks, although their racks are known",
                 remedy:
-                    "check that each rack has a replica of each partition, and that the consumers support and "
-                    + "have client.rack; queues always read from the leaders"))
+                    "check that each rack has a replica of each partition, and that the consumers "
+                    + "support and have client.rack; queues always read from the leaders"))
         return found
     }
 
