@@ -27,7 +27,7 @@ extension Finding {
         }
         var transfer = finding(
             "the cluster replicates directly, because the bucket cannot be used",
-            remedy: "correct that, or set dmq.replica.bucket.enable=false"
+            remedy: "see that all brokers can use the same bucket, or set dmq.replica.bucket.enable=false"
         ) { $0.relayFailure }
         transfer?.details = ["no record is at risk, but the traffic between racks rises"]
         let cleanup = finding(

@@ -47,6 +47,53 @@ struct RelayObjectTests {
         #expect(downloaded <= (brokersInRack < 10 ? 2 : 4) * stored.count)
     }
 
+    @Test("Lanes share a download, also a finished one, and further ones wait for its memory")
+    func downloads() throws {
+        let (keys, breaker) = (RelayKeys(clusterID: "c"), RelayBreaker(.silent))
+        let simulation = try ClusterSimulation(seed: 1, faults: [])
+        defer { _ = simulation.run {} }
+        let store = SimulatedObjectStore(simulation)
+        store.faultOdds = .max
+        store.objects[keys.key(of: object, from: 1)] = [1, 2]
+        let bucket = RelayStore(store) { _, job in
+            job()
+            return true
+        }
+        let downloads = SpanDownloads(bucket, breaker, keys, memoryByteCount: 1)
+        let held = Locked<[IOBuffer?]>([])
+        func ask(_ span: Range<Int>) -> Bool {
+            downloads.add(.init(leader: 1, object: object, span: span, period: 0)) { result in
+                held.withLock { $0.append(try? result.get()) }
+            }
+            return downloads.startWaiting()
+        }
+        #expect(ask(0..<1) && ask(0..<1) && !ask(1..<2) && !ask(1..<2))
+        #expect(held.withLock { exchange(&$0, with: []).map { $0?.byte(at: 0) } } == [1, 1])
+        #expect(downloads.startWaiting() && held.withLock { $0.map { $0?.byte(at: 0) } } == [2, 2])
+        #expect(store.statistics.requests[.get] == 2)
+    }
+
+    @Test("Pauses grow while failures follow each other, and stay short after rare ones")
+    func pauses() {
+        let breaker = RelayBreaker(.silent)
+        var seconds: UInt64 = 0
+        var now: UInt64 { seconds * 1_000_000_000 }
+        let pauses = [100, 1, 1, 40, 40].map { (working: UInt64) -> UInt64 in
+            seconds += working
+            let (start, period) = (seconds, breaker.period)
+            let error = ObjectStoreError(.unavailable, "slow")
+            breaker.noteFailure(error, in: period, now: now)
+            while seconds < start + 60, !breaker.noteBypass(now: now) { seconds += 1 }
+            #expect(breaker.failure(now: now) == "slow")
+            breaker.noteProbe(.success(()), now: now)
+            // A request from before the pause says nothing about the present.
+            breaker.noteFailure(error, in: period, now: now)
+            #expect(breaker.isWorking && breaker.failure(now: now) == nil)
+            return seconds - start
+        }
+        #expect(pauses == [1, 2, 4, 1, 1])
+    }
+
     @Test("Only the keys that a cluster writes are its own", arguments: ["abc", "../segments", "a/b", "é"])
     func keys(clusterID: String) {
         let keys = RelayKeys(clusterID: clusterID)

@@ -130,7 +130,12 @@ final class LaneCore: @unchecked Sendable {
 
     /// Whether appends to a partition of any broker may wait for a `RecordRelay`.
     func isRelayed(_ partition: TopicPartition) -> Bool {
-        metadata.topics[partition.topic].map { topicSettings($0).isRelayed($0.name) } ?? false
+        // Most topics lack the setting, and parsing their others would slow transactions down.
+        let own = metadata.configurations[ConfigurationResource(.topic, partition.topic)]
+        guard own[TopicSettings.replicatesThroughBucket.name] != nil,
+            let topic = metadata.topics[partition.topic]
+        else { return false }
+        return topicSettings(topic).isRelayed(topic.name)
     }
 
     /// What the metadata say about a partition.

@@ -24,6 +24,8 @@ final class LaneDownloads: @unchecked Sendable {
     private var retry: TimerID?
 
     private static let retryMilliseconds: Int64 = 5
+    /// The lanes of a broker get their references to an object within this time, unless one is stalled.
+    private static let sharingMilliseconds: Int64 = 100
 
     init(_ node: NodeRelay, _ core: LaneCore) {
         self.node = node
@@ -46,7 +48,12 @@ final class LaneDownloads: @unchecked Sendable {
         }
         downloads[name] = Download(deadline: deadline)
         node.downloads.add(name) { [self] result in
-            _ = core.lane.submit { [self] in finish(name, result) }
+            _ = core.lane.submit { [self] in
+                finish(name, result)
+                core.lane.schedule(afterMilliseconds: Self.sharingMilliseconds) { [shared = node.downloads] in
+                    shared.forget(name)
+                }
+            }
         }
         startWaiting()
     }

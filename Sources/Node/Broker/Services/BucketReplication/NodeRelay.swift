@@ -46,18 +46,19 @@ final class NodeRelay: Sendable {
 
     /// Finds out whether the bucket works again, so that no producer has to wait for the attempt.
     func probe(from lane: Lane, _ limits: RelayLimits) {
-        let (key, deadline) = (newObject(lane).key, lane.moment(afterMilliseconds: limits.timeout))
+        let (key, clock, start) = (newObject(lane).key, lane.timeSource, lane.now)
         bucket.run(.put) { [cleaner] store throws(ObjectStoreError) -> Void in
             defer { cleaner.add(key) }
             let content = Array(key.utf8)
             try store.put(key, content)
+            let stored = clock.monotonicNanoseconds()
+            if stored > start.adding(milliseconds: limits.timeout) { throw limits.lateness(of: "an upload") }
             if try store.get(key, maximumByteCount: content.count) != content { throw .wrongBytes(in: key) }
-        } then: { [breaker] result in
-            _ = lane.submit {
-                var failure = lane.now > deadline ? limits.lateness(of: "a test of the bucket") : nil
-                if case .failure(let error) = result { failure = error }
-                breaker.noteProbe(failure, now: lane.now)
+            if clock.monotonicNanoseconds() > stored.adding(milliseconds: limits.timeout) {
+                throw limits.lateness(of: "a download")
             }
+        } then: { [breaker] in
+            breaker.noteProbe($0, now: clock.monotonicNanoseconds())
         }
     }
 

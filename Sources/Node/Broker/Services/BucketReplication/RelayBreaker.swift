@@ -95,9 +95,9 @@ final class RelayBreaker: Sendable {
         }
     }
 
-    func noteProbe(_ error: ObjectStoreError?, now: UInt64) {
+    func noteProbe(_ result: Result<Void, ObjectStoreError>, now: UInt64) {
         state.withLock { state in
-            if let error {
+            if case .failure(let error) = result {
                 state.reason = error.description
                 state.probeTime = now.adding(milliseconds: state.pauses.next())
             } else {
@@ -105,6 +105,6 @@ final class RelayBreaker: Sendable {
                 changeCount.add(1, ordering: .relaxed)
             }
         }
-        if error == nil { logger.log(.info, "replication through the bucket resumed", []) }
+        if case .success = result { logger.log(.info, "replication through the bucket resumed", []) }
     }
 }

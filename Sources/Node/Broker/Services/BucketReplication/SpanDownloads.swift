@@ -3,7 +3,7 @@ internal import ObjectStore
 internal import Replication
 internal import SystemIO
 
-/// Downloads parts of objects within a limit of memory, each once for all lanes that ask meanwhile.
+/// Downloads parts of objects within a limit of memory, each once for all lanes.
 ///
 /// Downloads begin in the order of their requests. A later one could otherwise hold the memory that an
 /// earlier one needs, while its records wait for those of the earlier one.
@@ -21,6 +21,8 @@ final class SpanDownloads: Sendable {
     private struct State {
         var listeners: [Name: [Listener]] = [:]
         var waiting = Backlog<Name>()
+        /// Finished downloads, for lanes that get their references later. They give way to new ones.
+        var kept: [(name: Name, buffer: IOBuffer)] = []
     }
 
     /// A buffer returns when the logs have written its last batch. One download may exceed the limit.
@@ -46,11 +48,17 @@ final class SpanDownloads: Sendable {
         guard name.span.count <= Self.largestByteCount else {
             return listener(.failure(ObjectStoreError(.damaged, "an object has \(name.span.count) bytes")))
         }
-        state.withLock { state in
+        let kept: IOBuffer? = state.withLock { state in
+            if let found = state.kept.last(where: { $0.name == name }) { return found.buffer }
             if state.listeners[name] == nil { state.waiting.append(name) }
             state.listeners[name, default: []].append(listener)
+            return nil
         }
+        if let kept { listener(.success(kept)) }
     }
+
+    /// No further lane is expected to ask for a finished download.
+    func forget(_ name: Name) { state.withLock { $0.kept.removeAll { $0.name == name } } }
 
     /// - Returns: false if downloads still wait for memory.
     func startWaiting() -> Bool {
@@ -77,13 +85,20 @@ final class SpanDownloads: Sendable {
     private func takeNext(_ state: inout State) -> (Name, IOBuffer?)? {
         guard let name = state.waiting.first else { return nil }
         let isWanted = breaker.isWorking(since: name.period)
-        if isWanted, memory.usedByteCount >= memory.limitByteCount { return nil }
+        while isWanted, memory.usedByteCount >= memory.limitByteCount {
+            if state.kept.isEmpty { return nil }
+            state.kept.removeFirst()
+        }
         _ = state.waiting.removeFirst()
         return (name, isWanted ? memory.takeAlways(byteCount: name.span.count) : nil)
     }
 
     private func finish(_ name: Name, _ result: Result<IOBuffer, ObjectStoreError>) {
-        for listener in state.withLock({ $0.listeners.removeValue(forKey: name) }) ?? [] { listener(result) }
+        let listeners: [Listener] = state.withLock { state in
+            if case .success(let buffer) = result { state.kept.append((name, buffer)) }
+            return state.listeners.removeValue(forKey: name) ?? []
+        }
+        for listener in listeners { listener(result) }
     }
 
     /// The node stops, and the listeners hold its lanes.
