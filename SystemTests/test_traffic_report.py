@@ -134,7 +134,8 @@ def test_clients_that_cross_racks_although_they_have_one_get_advice(system):
     assert '"zone-1"' in found["dmq.client.racks"]["message"]
     assert found["client.rack"]["topics"] == ["logs"]
 
-    cluster.run("config set --broker all replica.selector.class=")
+    leaders = "org.apache.kafka.common.replica.LeaderSelector"
+    cluster.run(f"config set --broker all replica.selector.class={leaders}")
     remedy = eventually(lambda: advice(cluster.traffic()).get("replica.selector.class"))["remedy"]
     cluster.run(remedy.removeprefix("dmq"))
     eventually(lambda: "replica.selector.class" not in advice(cluster.traffic()))
