@@ -80,12 +80,14 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         // What another leader said may be about records that this one does not have.
         let isElected = new.leaderEpoch != leaderEpoch
         if isElected { leaderOffsets = nil }
+        let changesInSync = new.inSyncReplicas != assignment.inSyncReplicas
         assignment = new
         if isElected || fetcher.map({ new.inSyncReplicas.contains($0.context.nodeID) }) != true {
             leaveStream()
         }
-        // Consumers that name their leader epoch have to learn of the election.
-        if isElected { wakeConsumers() }
+        // Consumers that name their leader epoch have to learn of the election, and all of them leave a
+        // follower that is not in sync.
+        if isElected || changesInSync { wakeConsumers() }
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
         if isSynced { log.requestSync() }
     }
@@ -139,7 +141,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         fetchWaiters.add(waiter, part: part)
     }
 
-    private func wakeConsumers() { fetchWaiters.reuse(FetchWaiters.wake(fetchWaiters.takeAll())) }
+    /// Has the fetches that wait here read again.
+    public func wakeConsumers() { fetchWaiters.reuse(FetchWaiters.wake(fetchWaiters.takeAll())) }
 
     /// Fetches that wait here.
     public var waitingFetchCount: Int { fetchWaiters.unansweredCount }

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Chooses the replica that a consumer reads from (`replica.selector.class`, KIP-392).
 public enum ReplicaSelector: Sendable {
     /// Consumers read from the leader.

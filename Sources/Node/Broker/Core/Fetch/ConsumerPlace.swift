@@ -15,7 +15,7 @@ struct ConsumerPlace: Sendable {
     func preferredReplica(
         of leader: LeaderReplica, from fetchOffset: Offset, _ core: LaneCore
     ) -> Int32? {
-        guard leader.inSyncReplicas.count > 1 else { return nil }
+        guard leader.inSyncReplicas.count > 1, !core.peerView.isCutOff else { return nil }
         func rackOf(_ id: Int32) -> String? {
             guard let broker = core.metadata.brokers[id], !broker.isFenced,
                 broker.endpoints.contains(where: { $0.name == listener })

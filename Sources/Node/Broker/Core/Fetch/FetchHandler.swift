@@ -108,8 +108,9 @@ enum FetchHandler {
             let rack = context.callerRack(named: request.rackID)
             options.rack = rack.number
             // Older versions have no preferred replica, and tools that compare replicas ask each of them.
-            if let name = rack.readRack, options.mayReadFollowers, request.replicaID == consumerID {
-                options.consumer = ConsumerPlace(rack: name, listener: context.listener)
+            if options.mayReadFollowers, request.replicaID == consumerID {
+                options.consumer = rack.readRack.map { ConsumerPlace(rack: $0, listener: context.listener) }
+                options.mayReturnToLeader = rack.number == .own && context.caller.nodeID == nil
             }
         }
         if let replica, request.sessionEpoch == finalEpoch,

@@ -192,6 +192,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         let replica = try replica(item.topicPartition, leaderEpoch: item.asked.leaderEpoch)
         if rejectsTopicID(of: item, replica.topicID) { return }
         if fetch.options.consumer != nil, redirectsToRack(item, from: replica) { return }
+        if fetch.options.mayReturnToLeader, returnsToLeader(item, from: replica) { return }
         let (offset, epoch) = (item.asked.fetchOffset, item.asked.lastFetchedEpoch)
         if let diverging = replica.divergence(from: offset, lastFetchedEpoch: epoch) {
             return item.setAnswer(FetchAnswer(diverging, replica.log))
@@ -213,6 +214,18 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         else { return false }
         item.setAnswer(FetchAnswer(forConsumerOf: leader.log))
         item.answer.preferredReplica = preferred
+        return true
+    }
+
+    /// A follower that may get no more records names the leader as the preferred replica. Clients would
+    /// otherwise stay for minutes.
+    /// - Returns: whether the item has its answer.
+    private func returnsToLeader(_ item: FetchItem, from replica: any ReadableReplica) -> Bool {
+        guard let follower = replica as? FollowerReplica, let leader = follower.leader,
+            owner.core.peerView.isCutOff || !follower.assignment.inSyncReplicas.contains(owner.core.nodeID)
+        else { return false }
+        item.setAnswer(FetchAnswer(forConsumerOf: follower.log))
+        item.answer.preferredReplica = leader
         return true
     }
 

@@ -30,6 +30,8 @@ struct FetchOptions: Sendable {
     var mayReadFollowers = false
     /// Of a consumer that is sent to a replica in its rack; nil for all others.
     var consumer: ConsumerPlace?
+    /// The consumer is in this broker's rack, and leaves a follower that falls behind.
+    var mayReturnToLeader = false
     /// Under which a consumer's bytes are counted.
     var rack = RackNumber.unknown
     var isolation = ReadLimit.highWatermark

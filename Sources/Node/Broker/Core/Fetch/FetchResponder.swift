@@ -26,6 +26,7 @@ final class FetchResponder {
                 now: core.lane.now)
             if pause > 0 { return respondWithNothing(to: context, options, session, pausing: pause) }
         }
+        if options.consumer != nil { watchRedirects(items, context) }
         // Taken out, because a response may cause further ones.
         var response = FetchedPartitions(sessionID: session?.id ?? 0)
         swap(&response.partitions, &spare.partitions)
@@ -72,6 +73,15 @@ final class FetchResponder {
         }
         let id = options.isIncremental ? session?.id ?? 0 : 0
         context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
+    }
+
+    /// Notes the lowest of the redirected partitions: clients change their order with each request.
+    private func watchRedirects(_ items: [FetchItem], _ context: RequestContext) {
+        let redirected = items.lazy.filter { $0.answer.preferredReplica != nil }
+        guard let item = redirected.min(by: { $0.topicPartition < $1.topicPartition }),
+            let state = context.connection.context as? ConnectionState
+        else { return }
+        state.redirects.note(item.topicPartition, at: item.asked.fetchOffset, now: context.core.lane.now)
     }
 
     /// Counts records on their way out.

@@ -254,6 +254,9 @@ final class BrokerLane: @unchecked Sendable {
             core.peers.abandon(id, [.shareState, .queueFigures, .repairs], "it does not answer")
             core.replicas.closeStreams(from: id)
         }
+        if view.isCutOff, !before.isCutOff {
+            for follower in core.replicas.followers { follower.wakeConsumers() }
+        }
         if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions {
             roles.applyLed()
         }

@@ -9,7 +9,7 @@ struct ClientRack {
     var announced = "" { didSet { caller = nil } }
     /// From the latest Fetch.
     fileprivate var named = ""
-    /// For whom, and by which `PeerRacks.generation`, the values below were found.
+    /// The caller and the `PeerRacks.generation` for which the values below were found.
     fileprivate var caller: Caller?
     fileprivate var generation = 0
     /// When the client is next noted as unknown, on the lane's clock.

@@ -20,6 +20,7 @@ final class ConnectionState {
     /// What the telemetry service knows about the client.
     var clientInstance: AnyObject?
     var rack = ClientRack()
+    var redirects = RedirectWatch()
     var producer = SyncPolicy.Producer()
     /// The leader's end of the replication streams that end with the connection.
     var replicaFeed: (any TicketHolder)?

@@ -10,6 +10,6 @@ extension RequestContext {
             return (.unknown, nil)
         }
         racks.refresh(&state.rack, of: caller, named: named, now: core.lane.now)
-        return (state.rack.number, state.rack.readRack)
+        return (state.rack.number, state.redirects.isPaused(now: core.lane.now) ? nil : state.rack.readRack)
     }
 }
