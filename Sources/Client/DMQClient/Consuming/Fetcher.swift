@@ -298,8 +298,6 @@ final class Fetcher: ClientMember, @unchecked Sendable {
                         afterMilliseconds: core.configuration.metadataAgeMilliseconds)
                     assigned[partition]?.closest =
                         data.errorCode == .none ? (data.preferredReadReplica, until) : nil
-                    // The leader names the same follower for as long as that is in sync.
-                    if data.errorCode != .none { pause(partition) }
                     brought = true
                     continue
                 }

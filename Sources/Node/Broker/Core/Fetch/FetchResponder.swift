@@ -78,7 +78,10 @@ final class FetchResponder {
     /// Notes the lowest of the redirected partitions: clients change their order with each request.
     private func watchRedirects(_ items: [FetchItem], _ context: RequestContext) {
         let redirected = items.lazy.filter { $0.answer.preferredReplica != nil }
-        guard let item = redirected.min(by: { $0.topicPartition < $1.topicPartition }),
+        func place(_ item: FetchItem) -> (Int32, String) {
+            (item.topicPartition.partition, item.topicPartition.topic)
+        }
+        guard let item = redirected.min(by: { place($0) < place($1) }),
             let state = context.connection.context as? ConnectionState
         else { return }
         state.redirects.note(item.topicPartition, at: item.asked.fetchOffset, now: context.core.lane.now)
