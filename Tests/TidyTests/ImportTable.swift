@@ -57,7 +57,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "Names", "TextFormats", "SchemaFormat", "AvroFormat", "ProtobufFormat",
             "JSONSchemaFormat", "RecordFormat", "Security",
         ]),
-    ModuleRule("Settings", level: 2, ["Base", "TextFormats"]),
+    ModuleRule("Settings", level: 2, ["Base", "TextFormats", "SystemIO"]),
     ModuleRule(
         "LogStorage", level: 2, ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],
         system: ["Synchronization"]),
@@ -328,7 +328,7 @@ let moduleRules: [ModuleRule] = [
         "AdminHTTPTests", level: testLevel,
         [
             "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker", "AdminHTTP",
-            "AdminViews",
+            "AdminViews", "KafkaProtocol",
         ],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, [], system: testing),

@@ -71,6 +71,22 @@ public enum BrokerStandingField {
     }
 }
 
+/// In `APIVersionsRequest`: The rack of the client, for the traffic of its connection: Produce and
+/// ShareFetch have no field for it.
+public enum ClientRackField {
+    public static let tag: UInt32 = 10060
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `OffsetFetchResponse.OffsetFetchResponsePartitions`: When the offset was committed, in milliseconds
 /// since 1970, if the request asked for it.
 public enum CommitTimeField {
@@ -737,6 +753,52 @@ public enum QueueProblemQuestionField {
     }
 }
 
+/// In `FeatureLevelRecord`: With `metadata.version`: consumers of this cluster read in their rack unless
+/// `replica.selector.class` is set.
+public enum RackReadsField {
+    public static let tag: UInt32 = 10061
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `ScrubResponse.Node`: Why the objects of that replication cannot be removed.
+public enum RelayCleanupFailureField {
+    public static let tag: UInt32 = 10053
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `ScrubResponse.Node`: Why records that should be replicated through the bucket go directly.
+public enum RelayFailureField {
+    public static let tag: UInt32 = 10052
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `DescribeLogDirsResponse`: Why tiered storage does not work on this broker. Left out while it does.
 public enum RemoteFailureField {
     public static let tag: UInt32 = 10031
@@ -993,6 +1055,22 @@ public enum TracksDemotionsField {
     }
 }
 
+/// In `DescribeConfigsResponse`: With the unreadable settings: a line for each topic whose dmq.leader.rack
+/// no broker has.
+public enum UnknownLeaderRacksField {
+    public static let tag: UInt32 = 10004
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `ScrubResponse.Node`: A line for each safeguard that the node does not apply.
 public enum UnmetSafeguardsField {
     public static let tag: UInt32 = 10050
@@ -1053,6 +1131,22 @@ public enum UnreadableSettingsQuestionField {
     /// Whether the field is present.
     public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
         fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `DescribeConfigsResponse`: With the unreadable settings: a line for each topic that lacks replicas in
+/// its dmq.leader.rack.
+public enum UnusedLeaderRacksField {
+    public static let tag: UInt32 = 10005
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
     }
 }
 

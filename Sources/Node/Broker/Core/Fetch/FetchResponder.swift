@@ -26,6 +26,7 @@ final class FetchResponder {
                 now: core.lane.now)
             if pause > 0 { return respondWithNothing(to: context, options, session, pausing: pause) }
         }
+        if options.consumer != nil { watchRedirects(items, context) }
         // Taken out, because a response may cause further ones.
         var response = FetchedPartitions(sessionID: session?.id ?? 0)
         swap(&response.partitions, &spare.partitions)
@@ -42,7 +43,7 @@ final class FetchResponder {
             if let slice = item.slice {
                 told.token = regions.count
                 told.byteCount = slice.byteCount
-                count(slice, of: item, core.metrics, isFollower: isFollower)
+                count(slice, of: item, core.metrics, options)
                 regions.append(FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
             }
             if error != .none, let leader = hints.leader(of: item.topicPartition, after: error) {
@@ -74,13 +75,26 @@ final class FetchResponder {
         context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
     }
 
+    /// Notes the lowest of the redirected partitions: clients change their order with each request.
+    private func watchRedirects(_ items: [FetchItem], _ context: RequestContext) {
+        let redirected = items.lazy.filter { $0.answer.preferredReplica != nil }
+        func place(_ item: FetchItem) -> (Int32, String) {
+            (item.topicPartition.partition, item.topicPartition.topic)
+        }
+        guard let item = redirected.min(by: { place($0) < place($1) }),
+            let state = context.connection.context as? ConnectionState
+        else { return }
+        state.redirects.note(item.topicPartition, at: item.asked.fetchOffset, now: context.core.lane.now)
+    }
+
     /// Counts records on their way out.
-    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, isFollower: Bool) {
-        if isFollower { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
+    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, _ options: FetchOptions)
+    {
+        if options.replica != nil { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
         let first = max(item.asked.fetchOffset, slice.firstOffset)
         metrics.noteFetch(
             topic: item.answer.topicNumber, recordCount: Int(slice.nextOffset - first),
-            byteCount: slice.byteCount)
+            byteCount: slice.byteCount, to: options.rack)
     }
 
     /// Counts what a follower gets of throttled partitions, also those that are in sync.

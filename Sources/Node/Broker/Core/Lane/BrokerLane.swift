@@ -249,9 +249,13 @@ final class BrokerLane: @unchecked Sendable {
         core.peerView = view
         // TCP retransmits ever more rarely, so a new connection is quicker once the peer is back.
         for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
-            core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
+            core.peers.abandon(
+                id, [.replicaFetches, .replicaProgress, .partitions, .relayedWrites], "it does not answer")
             core.peers.abandon(id, [.shareState, .queueFigures, .repairs], "it does not answer")
             core.replicas.closeStreams(from: id)
+        }
+        if view.isCutOff, !before.isCutOff {
+            for follower in core.replicas.followers { follower.wakeConsumers() }
         }
         if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions {
             roles.applyLed()
@@ -305,6 +309,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Tells the replicas which brokers may be in sync.
     private func updateBrokers() {
         core.departures.update(core.metadata.brokers, now: core.lane.now)
+        core.racks.update(core.settings, core.metadata)
         messenger.forgetLeaders()
         core.replicas.tracksEligibleLeaders = core.metadata.tracksEligibleLeaders
         let eligible = core.metadata.brokers.sorted.filter(\.isActive)

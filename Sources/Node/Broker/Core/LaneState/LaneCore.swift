@@ -23,6 +23,7 @@ final class LaneCore: @unchecked Sendable {
     let replicas: ReplicaManager
     let peers: PeerLinks
     let metrics: LaneMetrics
+    let racks: PeerRacks
     let coldReads: ColdReads
     /// For work that clients wait for.
     let foreground: SlicedWork
@@ -43,7 +44,7 @@ final class LaneCore: @unchecked Sendable {
     init(
         _ configuration: BrokerConfiguration, clusterID: String, lane: Lane, logs: LogManager,
         replicas: ReplicaManager, peers: PeerLinks, topicNumbers: TopicNumbers = TopicNumbers(),
-        coldReader: ColdReader = ColdReader(), logger: Logger
+        rackNumbers: RackNumbers = RackNumbers(), coldReader: ColdReader = ColdReader(), logger: Logger
     ) {
         self.configuration = configuration
         self.clusterID = clusterID
@@ -58,6 +59,11 @@ final class LaneCore: @unchecked Sendable {
         lostBrokers = LostBrokers(lane)
         self.logger = logger.named("broker")
         settings = configuration.settings
+        racks = PeerRacks(own: settings[BrokerSettings.rack], rackNumbers)
+        replicas.countReceivedRecords { [metrics, racks] byteCount, topic, leader, isRelayed in
+            metrics.rackTraffic.add(
+                byteCount, isRelayed ? .relayed : .replicated, racks.number(ofBroker: leader), topic: topic)
+        }
     }
 
     var nodeID: Int32 { configuration.nodeID }
@@ -107,7 +113,10 @@ final class LaneCore: @unchecked Sendable {
     }
 
     /// Derives the broker's settings from the metadata.
-    func updateSettings() { settings = settings.overridden(by: metadata, nodeID: nodeID) }
+    func updateSettings() {
+        settings = settings.overridden(by: metadata, nodeID: nodeID)
+        racks.update(settings, metadata)
+    }
 
     /// The settings of a topic: its own, then the broker's.
     func topicSettings(_ topic: TopicImage) -> TopicSettingValues {
@@ -118,6 +127,16 @@ final class LaneCore: @unchecked Sendable {
 
     /// Whether the cluster has this partition, whichever broker leads it.
     func knows(_ partition: TopicPartition) -> Bool { image(of: partition) != nil }
+
+    /// Whether appends to a partition of any broker may wait for a `RecordRelay`.
+    func isRelayed(_ partition: TopicPartition) -> Bool {
+        // Most topics lack the setting, and parsing their others would slow transactions down.
+        let own = metadata.configurations[ConfigurationResource(.topic, partition.topic)]
+        guard own[TopicSettings.replicatesThroughBucket.name] != nil,
+            let topic = metadata.topics[partition.topic]
+        else { return false }
+        return topicSettings(topic).isRelayed(topic.name)
+    }
 
     /// What the metadata say about a partition.
     func image(of partition: TopicPartition) -> PartitionImage? {
