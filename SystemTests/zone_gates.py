@@ -55,7 +55,8 @@ def measure_traffic(cluster: RackCluster, topic: str, config: Mapping[str, str],
     before = counters()
     with contextlib.ExitStack() as stack:
         readers = [stack.enter_context(cluster.reader(topic, rack)) for rack in NODES]
-        with cluster.writer(topic, 5000) as writer:
+        # dmq counts no headers, which exceed a tenth of the produced bytes with small direct batches.
+        with cluster.writer(topic, 5000, {"linger.ms": 50}) as writer:
             time.sleep(seconds)
         for reader in readers:
             reader.expect_in_order(writer.count)
