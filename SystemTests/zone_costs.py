@@ -46,7 +46,7 @@ IDEMPOTENT = {"enable.idempotence": "true"}
 LARGE_BATCHES = {"linger.ms": 100, "batch.size": 8_000_000, "message.max.bytes": 8_000_000}
 LIBRDKAFKA: dict[str, Settings] = {
     "default": {},
-    "tuned": {"linger.ms": 50, "queue.buffering.max.messages": 300_000},
+    "tuned": {"linger.ms": 50, "queue.buffering.max.messages": 100_000},
     "idempotent": IDEMPOTENT,
     "idempotent, tuned": {**IDEMPOTENT, **LARGE_BATCHES},
 }
