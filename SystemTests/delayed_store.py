@@ -76,11 +76,16 @@ class DelayedStore(socketserver.ThreadingTCPServer):
             client.sendall(b'HTTP/1.1 %d \r\nETag: "1"\r\nContent-Length: %d\r\n\r\n' % (status, len(body)))
             client.sendall(body)
             return
+        self._answer(client, server, head, length, fault if is_download else None)
+
+    def _answer(
+        self, client: socket.socket, server: socket.socket, head: bytes, length: int, fault: Fault | None
+    ) -> None:
         server.sendall(head)
         _splice(client, server, length)
         head, length = _read_head(server)
         client.sendall(head)
-        if is_download and length and fault in (Fault.DAMAGING, Fault.CONFUSING):
+        if length and fault in (Fault.DAMAGING, Fault.CONFUSING):
             client.sendall(self._falsify(server.recv(length, socket.MSG_WAITALL), fault))
         else:
             _splice(server, client, length)
@@ -92,6 +97,40 @@ class DelayedStore(socketserver.ThreadingTCPServer):
             return (self._earlier * (len(body) // len(self._earlier) + 1))[: len(body)]
         middle = len(body) // 2
         return body[:middle] + bytes([body[middle] ^ 1]) + body[middle + 1 :]
+
+
+class LightStore(DelayedStore):
+    """Keeps the latest objects for replication itself, and checks nothing. It stands for a bucket on other
+    machines: an S3 server takes as much CPU time as the brokers."""
+
+    # More than a benchmark has on their way. Their memory is used again.
+    OBJECT_COUNT = 64
+
+    def __init__(self, server_url: str, delay_seconds: float, host: str) -> None:
+        super().__init__(server_url, delay_seconds, host)
+        self._objects: dict[bytes, tuple[bytearray, int]] = {}
+        self._lock = threading.Lock()
+
+    def _answer(
+        self, client: socket.socket, server: socket.socket, head: bytes, length: int, fault: Fault | None
+    ) -> None:
+        method, path, _ = head.split(b" ", 2)
+        wanted = re.search(rb"(?im)^range: *bytes=(\d+)-(\d+)", head)
+        if method == b"PUT" and length > 1024:
+            with self._lock:
+                is_full = len(self._objects) == self.OBJECT_COUNT
+                body = self._objects.pop(next(iter(self._objects)))[0] if is_full else bytearray()
+                body = body if len(body) >= length else bytearray(length * 5 // 4)
+                self._objects[path] = (body, length)
+            client.recv_into(body, length, socket.MSG_WAITALL)
+            client.sendall(b'HTTP/1.1 200 \r\nETag: "1"\r\nContent-Length: 0\r\n\r\n')
+        elif wanted and (found := self._objects.get(path)):
+            first, last = int(wanted[1]), int(wanted[2])
+            lines = b"HTTP/1.1 206 \r\nContent-Range: bytes %d-%d/%d\r\nContent-Length: %d\r\n\r\n"
+            client.sendall(lines % (first, last, found[1], last + 1 - first))
+            client.sendall(memoryview(found[0])[first : last + 1])
+        else:
+            super()._answer(client, server, head, length, fault)
 
 
 def _read_head(source: socket.socket) -> tuple[bytes, int]:

@@ -150,13 +150,15 @@ def enter_namespace() -> None:
 
 
 @contextlib.contextmanager
-def new_region(program: Path, folder: Path, delay_seconds: float = 0.1) -> Iterator[Region]:
+def new_region(
+    program: Path, folder: Path, delay_seconds: float = 0.1, proxy: type[DelayedStore] = DelayedStore
+) -> Iterator[Region]:
     """MinIO keeps its objects in memory, because a real bucket does not share the brokers' disk."""
     with (
         tempfile.TemporaryDirectory(dir="/dev/shm") as objects,
         contextlib.closing(System(program.absolute(), folder)) as system,
     ):
         server = S3Server(system, "minio", free_port(), Path(objects))
-        with DelayedStore(server.url, delay_seconds, namespaces.CLIENTS) as store:
+        with proxy(server.url, delay_seconds, namespaces.CLIENTS) as store:
             yield Region(system, server, store)
         assert not system.crashes(), system.crashes()

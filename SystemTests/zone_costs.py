@@ -24,6 +24,7 @@ from confluent_kafka import TopicPartition
 from confluent_kafka.admin import OffsetSpec
 
 from clusters import Settings
+from delayed_store import DelayedStore, LightStore
 from harness import ROOT, System
 from numbered_records import RECORD_BYTES, Writer
 from racks import (
@@ -46,7 +47,7 @@ IDEMPOTENT = {"enable.idempotence": "true"}
 LARGE_BATCHES = {"linger.ms": 100, "batch.size": 8_000_000, "message.max.bytes": 8_000_000}
 LIBRDKAFKA: dict[str, Settings] = {
     "default": {},
-    "tuned": {"linger.ms": 50, "queue.buffering.max.messages": 100_000},
+    "tuned": {"linger.ms": 50},
     "idempotent": IDEMPOTENT,
     "idempotent, tuned": {**IDEMPOTENT, **LARGE_BATCHES},
 }
@@ -209,8 +210,9 @@ class Benchmark:
 
 
 def librdkafka_producer(cluster: RackCluster, settings: Settings) -> list[object]:
-    # The example has another linger.ms than the library. Without stickiness records scatter as with keys.
-    own = {"acks": -1, "linger.ms": 5, "sticky.partitioning.linger.ms": 0, **settings}
+    # The example has other defaults than the library. Without stickiness records scatter as with keys.
+    own: dict[str, object] = {"acks": -1, "linger.ms": 5, "sticky.partitioning.linger.ms": 0}
+    own |= {"queue.buffering.max.messages": 100_000, **settings}
     words = ["-P", "-q", "-b", cluster.bootstrap, "-t", TOPIC, "-s", RECORD_BYTES]
     return [installed("rdkafka-performance"), *words, *(f"-X{key}={value}" for key, value in own.items())]
 
@@ -244,6 +246,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=PARTS)
     parser.add_argument("--directory", default="/var/tmp", help="on the disk to measure")
     parser.add_argument("--delay-ms", type=float, default=100, help="of each request to the bucket")
+    parser.add_argument("--light", action="store_true", help="the proxy keeps the objects, and MinIO rests")
     parser.add_argument("--partitions", type=int, default=12)
     parser.add_argument("--rate", type=int, default=10_000, help="records per second, for latency")
     parser.add_argument("--seconds", type=float, default=5, help="of each run, after its warm-up")
@@ -257,9 +260,10 @@ def main() -> None:
     if "producers" in parts and shutil.which("java"):
         installed("java-client")
     enter_namespace()
+    proxy = LightStore if options.light else DelayedStore
     with (
         tempfile.TemporaryDirectory(dir=options.directory) as folder,
-        new_region(options.program, Path(folder), options.delay_ms / 1000) as region,
+        new_region(options.program, Path(folder), options.delay_ms / 1000, proxy) as region,
     ):
         for part in parts:
             getattr(Benchmark(region, options), part)()
