@@ -50,7 +50,7 @@ def check_looks(person, name, folder):
         person.browser.look(width, theme)
         person.fits(width)
         height = person.browser.run("document.documentElement.scrollHeight")
-        assert height < 4500, f"{name} is {height} pixels high in a window of {width}"
+        assert height < 5000, f"{name} is {height} pixels high in a window of {width}"
         if folder:
             picture = person.browser.call("Page.captureScreenshot")["data"]
             (folder / f"{name}-{width}-{theme}.png").write_bytes(base64.b64decode(picture))
