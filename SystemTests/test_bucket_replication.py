@@ -7,6 +7,7 @@ from bucket_scenarios import SHORT_RETENTION, clean_up, expect_no_upload, surviv
 from clusters import NODES, EncryptedCluster
 from damaged_logs import segments
 from delayed_store import DelayedStore, Fault
+from object_stores import error
 from racks import DOWNLOADED, OBJECTS, SUSPENDED, SWITCH, THROUGH_BUCKET, RackCluster, bucket_settings
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from share_groups import Queue
@@ -74,9 +75,30 @@ def test_a_broker_without_a_bucket_leads_and_follows_directly(system, settings):
     cluster.create("events", THROUGH_BUCKET)
     with cluster.writer("events") as writer:
         cluster.wait_for_downloads(1, 2)
+        wait_for("the warning", lambda: cluster.total(SUSPENDED, 3) == 1)
+        wait_for("its cause", lambda: "broker 3: dmq.replica.bucket.url is not set" in cluster.health())
     cluster.expect_records(writer)
     cluster.expect_no_shrink()
     cluster.stop_and_compare("events")
+
+
+def test_health_names_a_setting_that_keeps_followers_fetching(system, settings):
+    cluster = RackCluster(system, settings | {"replica.fetch.min.bytes": 2})
+    cluster.create("events", THROUGH_BUCKET)
+    with cluster.writer("events"):
+        wait_for("the warning", lambda: "replica.fetch.min.bytes=1" in cluster.health())
+
+
+def test_objects_that_cannot_be_deleted_are_reported_and_removed_later(system, mock_store, settings):
+    mock_store.PAGE_LENGTH = 100
+    mock_store.intercept = lambda request: error(403, "AccessDenied") if request.method == "DELETE" else None
+    cluster = RackCluster(system, settings | SHORT_RETENTION)
+    cluster.create("events", THROUGH_BUCKET)
+    with cluster.writer("events"):
+        cluster.wait_for_downloads()
+    wait_for("the warning", lambda: "s3:DeleteObject" in cluster.health())
+    mock_store.intercept = lambda _: None
+    wait_for("the removal", lambda: not mock_store.keys(OBJECTS) and "removal fails" not in cluster.health())
 
 
 def test_transactions_a_queue_and_compaction_work_with_tls_and_logins(system, settings):
