@@ -1,7 +1,7 @@
 /// Why records pass between a broker and a peer.
 enum TrafficKind: Int, CaseIterable, Sendable {
     case produced, consumed
-    /// From a leader, counted by the follower: directly, and through the bucket.
+    /// The follower counts these: what came directly, and what came through the bucket.
     case replicated, relayed
 
     /// `allCases` would allocate.
@@ -43,7 +43,7 @@ struct RackTraffic: Sendable {
 
 /// The `RackTraffic` of each topic.
 struct RackTrafficTable: Sendable {
-    /// By `TopicNumbers`.
+    /// The indices are `TopicNumbers`.
     private(set) var topics: [RackTraffic] = []
     private var ofDeletedTopics = RackTraffic()
 
@@ -56,7 +56,7 @@ struct RackTrafficTable: Sendable {
         }
     }
 
-    /// Of all topics since the start; it never decreases.
+    /// The traffic of all topics since the start; it never decreases.
     var total: RackTraffic { topics.reduce(into: ofDeletedTopics) { $0.merge($1) } }
 
     mutating func add(_ byteCount: Int, _ kind: TrafficKind, _ rack: RackNumber, topic: Int) {

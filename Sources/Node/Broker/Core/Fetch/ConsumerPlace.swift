@@ -6,7 +6,7 @@ internal import Settings
 
 /// Where a consumer is whose replicas are chosen by rack.
 struct ConsumerPlace: Sendable {
-    /// From `client.rack` or `dmq.client.racks`; never this broker's rack.
+    /// The rack from `client.rack` or `dmq.client.racks`; never this broker's rack.
     let rack: String
     /// The name of the listener over which the consumer reaches brokers.
     let listener: String

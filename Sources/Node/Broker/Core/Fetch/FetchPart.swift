@@ -32,7 +32,7 @@ struct FetchOptions: Sendable {
     var consumer: ConsumerPlace?
     /// The consumer is in this broker's rack, and leaves a follower that falls behind.
     var mayReturnToLeader = false
-    /// Under which a consumer's bytes are counted.
+    /// The rack under which a consumer's bytes are counted.
     var rack = RackNumber.unknown
     var isolation = ReadLimit.highWatermark
     var minimumByteCount = 0

@@ -5,9 +5,9 @@ internal import SystemIO
 
 /// What a connection remembers about the rack of its client, so that requests look nothing up.
 struct ClientRack {
-    /// From ApiVersions.
+    /// The rack in ApiVersions.
     var announced = "" { didSet { caller = nil } }
-    /// From the latest Fetch.
+    /// The rack in the latest Fetch.
     fileprivate var named = ""
     /// The caller and the `PeerRacks.generation` for which the values below were found.
     fileprivate var caller: Caller?
@@ -32,7 +32,7 @@ struct UnplacedClient: Sendable {
     let host: HostAddress
     /// The beginning of the rack that it names; empty if it names none.
     let rack: String
-    /// On the lanes' clock.
+    /// When it was noted, on the lanes' clock.
     let time: UInt64
 
     /// Puts the client first in a list of at most `limit` different ones.
@@ -71,7 +71,7 @@ final class PeerRacks {
     /// Whether any broker has a rack.
     var hasRacks: Bool { !brokerRacks.isEmpty }
 
-    /// By `RackNumber.index`. Any thread may ask.
+    /// The names by `RackNumber.index`. Any thread may ask.
     var names: [String?] { shared.names(own: own) }
 
     func number(ofBroker id: Int32) -> RackNumber { brokerNumbers[id] ?? .unknown }
