@@ -152,7 +152,9 @@ def memory(region: Region) -> None:
 
     for fault in [None, Fault.HANGING_DOWNLOADS, Fault.HANGING]:
         region.store.fault = None
-        with cluster.writer("events"):
+        with cluster.writer("events") as writer:
+            # The backlog of the previous round can still suspend the bucket.
+            writer.advance()
             wait_for("the bucket's return", lambda: cluster.total(SUSPENDED) == 0)
             cluster.wait_for_downloads(2, 3)
         failures = cluster.total(FAILURES)
