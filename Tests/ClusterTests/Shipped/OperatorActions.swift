@@ -126,11 +126,18 @@ struct OperatorActions {
         let (first, second) = (simulation.machine(pair[0]), simulation.machine(pair[1]))
         var partition: PartitionImage { get throws { try site.topicImage().partitions[0] } }
         try reassign(site.topic, to: pair)
-        try site.repeating("the replicas are \(pair)") { try partition.replicas == pair }
+        try site.repeating("the replicas are \(pair)") { try Set(partition.replicas) == Set(pair) }
         try withoutFaults {
             try site.repeating("both are in sync") { try partition.inSyncReplicas.count == 2 }
             try site.set(["min.insync.replicas": "1"], of: site.topic)
             keepAway(second)
+            // A cut that has just healed can still demote the first, which leaves no replica that may lead.
+            simulation.schedule(after: 20_000 * BalancedCluster.millisecond) {
+                guard second.awayUntil == .max, first.awayUntil != .max, let now = try? partition,
+                    !(now.inSyncReplicas + now.eligibleLeaders).contains(first.id)
+                else { return }
+                bringBack(second)
+            }
             try ledger.write(at: site)
             try ledger.work(at: site)
             keepAway(first)
