@@ -13,6 +13,13 @@ import Testing
 struct RelayObjectTests {
     private let object = RecordReference.Object(milliseconds: 1_800_000_000_000, nonce: 7)
 
+    private func immediate(_ store: SimulatedObjectStore) -> RelayStore {
+        RelayStore(store) { _, job in
+            job()
+            return true
+        }
+    }
+
     @Test("Each follower finds its pieces, with few requests and bytes", arguments: [1, 3, 10] as [Int32])
     func layout(brokersInRack: Int32) throws {
         var random = SeededGenerator(seed: 1)
@@ -55,11 +62,7 @@ struct RelayObjectTests {
         let store = SimulatedObjectStore(simulation)
         store.faultOdds = .max
         store.objects[keys.key(of: object, from: 1)] = [1, 2]
-        let bucket = RelayStore(store) { _, job in
-            job()
-            return true
-        }
-        let downloads = SpanDownloads(bucket, breaker, keys, memoryByteCount: 1)
+        let downloads = SpanDownloads(immediate(store), breaker, keys, memoryByteCount: 1)
         let held = Locked<[IOBuffer?]>([])
         func ask(_ span: Range<Int>) -> Bool {
             downloads.add(.init(leader: 1, object: object, span: span, period: 0)) { result in
@@ -71,6 +74,23 @@ struct RelayObjectTests {
         #expect(held.withLock { exchange(&$0, with: []).map { $0?.byte(at: 0) } } == [1, 1])
         #expect(downloads.startWaiting() && held.withLock { $0.map { $0?.byte(at: 0) } } == [2, 2])
         #expect(store.statistics.requests[.get] == 2)
+    }
+
+    @Test("An object that reaches the bucket after its deletion is removed, and then listings end")
+    func lateUpload() throws {
+        let simulation = try ClusterSimulation(seed: 1, faults: [])
+        _ = simulation.run {}
+        let (store, keys) = (SimulatedObjectStore(simulation), RelayKeys(clusterID: "c"))
+        let cleaner = ObjectCleaner(immediate(store), keys, retentionMilliseconds: 1000)
+        let key = keys.key(of: object, from: 1)
+        cleaner.add(key)
+        withExtendedLifetime(simulation) {
+            for round in 0..<100 as Range<Int64> {
+                if round == 5 { store.objects[key] = [1] }
+                cleaner.beginRound(wallClockMilliseconds: Int64(object.milliseconds) + 500 * round)
+            }
+        }
+        #expect(store.objects.isEmpty && store.statistics.requests[.list, default: 0] < 20)
     }
 
     @Test("Pauses grow while failures follow each other, and stay short after rare ones")

@@ -16,6 +16,8 @@ final class ObjectCleaner: Sendable {
         var deletionCount = 0
         /// A broker lists only after its start, a change of brokers, or a sign of objects.
         var shouldList = true
+        /// The rounds in which it still lists after the last sign of objects.
+        var watchCount = 0
         var isListing = false
         var hasSeenObjects = false
         var deletionFailure: String?
@@ -30,6 +32,8 @@ final class ObjectCleaner: Sendable {
 
     /// An object of this age has outlived its owner's rounds twice.
     private static let leftoverRoundCount: Int64 = 4
+    /// An upload that has timed out can reach the bucket after its deletion.
+    private static let watchRoundCount = 8
     /// Bounds the keys in memory. Later listings find the rest.
     private static let leftoverLimit = 10_000
 
@@ -52,7 +56,8 @@ final class ObjectCleaner: Sendable {
     func beginRound(wallClockMilliseconds now: Int64) {
         let (due, pending): ([String], NameSet?) = state.withLock { state in
             let due = exchange(&state.old, with: exchange(&state.young, with: []))
-            if !due.isEmpty { (state.shouldList, state.hasSeenObjects) = (true, true) }
+            if !due.isEmpty { (state.watchCount, state.hasSeenObjects) = (Self.watchRoundCount, true) }
+            if state.watchCount > 0 { (state.watchCount, state.shouldList) = (state.watchCount - 1, true) }
             let lists = state.shouldList && !state.isListing && state.deletionCount == 0
             if lists { (state.shouldList, state.isListing) = (false, true) }
             state.deletionCount += due.count
@@ -89,7 +94,7 @@ final class ObjectCleaner: Sendable {
                 case .success(nil): state.deletionFailure = nil
                 case .success(let found?):
                     state.young += found
-                    state.shouldList = true
+                    state.watchCount = Self.watchRoundCount
                 case .failure(let error): (state.listingFailure, state.shouldList) = (error.description, true)
                 }
             }
