@@ -56,7 +56,7 @@ final class LaneUploads: @unchecked Sendable {
     }
 
     private func watch(_ number: Int, sealTime: UInt64, _ limits: RelayLimits) {
-        let wait = Int64((sealTime - lane.now + 999_999) / 1_000_000)
+        let wait = (sealTime - lane.now).millisecondsRoundedUp
         let sealing = lane.schedule(afterMilliseconds: wait) { [self] in
             let sealed = node.assembler.withLock { $0.seal(number, now: lane.now) }
             if let sealed { node.upload(sealed, from: lane) }

@@ -1,8 +1,6 @@
 internal import Base
 internal import ObjectStore
 internal import Replication
-internal import SystemIO
-internal import Transport
 
 /// Removes a broker's own objects, and those that other brokers of its cluster have left behind.
 ///
