@@ -64,3 +64,7 @@ struct InputText {
         }
     }
 }
+
+extension Array where Element == UInt8 {
+    mutating func append(copying span: RawSpan) { self += [UInt8](copying: span) }
+}

@@ -123,7 +123,3 @@ struct RecordFormatter {
         }
     }
 }
-
-extension Array where Element == UInt8 {
-    mutating func append(copying span: RawSpan) { self += [UInt8](copying: span) }
-}

@@ -31,8 +31,6 @@ struct QueueCommand {
         }
     }
 
-    static let name = CommandArguments("GROUP", count: 1...1, "the queue: the ID of its share group")
-
     private static let description = CommandDescription(
         name: "queue", summary: "Manages queues, runs their jobs, and sends their dead letters back.",
         options: ClientOptions.all + [ClientOptions.json],
@@ -40,13 +38,13 @@ struct QueueCommand {
             QueueCreation.description,
             CommandDescription(name: "list", summary: "Lists the queues with their records by state."),
             CommandDescription(
-                name: "describe", summary: "Shows a queue's records, settings and problems.", arguments: name,
+                name: "describe", summary: "Shows a queue's records, settings and problems.", arguments: .queueName,
                 notes: ["dmq config set --group changes the settings."]),
             WorkCommand.description,
             DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,
             CommandDescription(
                 name: "purge", summary: "Gives up all unfinished records of a queue, also while workers run.",
-                options: [DryRun.option], arguments: name,
+                options: [DryRun.option], arguments: .queueName,
                 notes: [
                     "The topics keep their records, so other groups are not affected, and "
                         + "dmq group reset-offsets brings them back. Dead letters stay."
@@ -155,11 +153,5 @@ struct QueueCommand {
             try output.line("\(counted(report.total.lag, "record")) \(command.outcome("purged"))")
         }
         return true
-    }
-}
-
-extension CommandFailure {
-    static func noQueue(_ name: String) -> CommandFailure {
-        CommandFailure("there is no queue \(name); dmq queue list shows the queues")
     }
 }

@@ -16,7 +16,7 @@ struct QueueDeletion {
             CommandOption(
                 "keep-topics", .flag, summary: "the topics stay, and no longer belong to the queue"),
             CommandOption("if-exists", .flag, summary: "a missing queue is not an error"), DryRun.option,
-        ], arguments: QueueCommand.name,
+        ], arguments: .queueName,
         examples: [
             CommandExample("dmq queue delete jobs --dry-run", "names what would go, and what would stay")
         ],

@@ -5,9 +5,6 @@ internal import RecordFormat
 
 /// Questions about transactions to other brokers.
 extension PeerLinks {
-    /// How long another broker may take for an answer; longer than any of these requests takes there.
-    static let answerMilliseconds: Int64 = 5_000
-
     /// Has another broker write the marker that ends a transaction to partitions that it leads.
     ///
     /// - Parameter reply: called once, on this lane, with a code for each partition.

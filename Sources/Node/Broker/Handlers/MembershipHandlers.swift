@@ -21,12 +21,6 @@ enum MembershipHandlers {
         },
     ]
 
-    /// Whether a request is not forwarded. A broker of Kafka, whose client ID is its node ID, looks for the
-    /// active controller only after NOT_CONTROLLER.
-    static func findsControllerItself(_ api: APIKey, _ context: RequestContext) -> Bool {
-        (api == .brokerHeartbeat || api == .brokerRegistration) && Int32(context.caller.clientID) != nil
-    }
-
     private static func register(_ request: BrokerRegistrationRequest, _ context: RequestContext) {
         guard request.clusterID == context.core.clusterID else {
             context.logRefusal("broker not registered", .warn) {

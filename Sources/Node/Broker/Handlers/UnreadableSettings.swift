@@ -3,11 +3,6 @@ internal import ClusterMetadata
 internal import Security
 internal import Settings
 
-extension ConfigurationResourceType {
-    /// Nil for resources whose settings are not in the `SettingTable`.
-    var settingScope: SettingScope? { self == .topic ? .topic : self == .broker ? .broker : nil }
-}
-
 /// Finds the stored settings of topics and brokers whose values this release cannot read, for health.
 enum UnreadableSettings {
     /// Bounds the response. Further ones are shown when these are corrected.

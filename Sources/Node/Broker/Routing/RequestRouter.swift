@@ -138,12 +138,18 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         _ api: ServedAPI, _ frame: BufferSlice, _ parsed: RequestFrame, _ context: RequestContext
     ) {
         if core.quorum.isControllerElsewhere, api.traits.contains(.controller),
-            !MembershipHandlers.findsControllerItself(api.key, context)
+            !Self.findsControllerItself(api.key, context)
         {
             let request = ForwardedRequest(frame, context) { [self] in serve(api, frame, parsed, context) }
             return request.start()
         }
         serve(api, frame, parsed, context)
+    }
+
+    /// Whether a request is not forwarded. A broker of Kafka, whose client ID is its node ID, looks for the
+    /// active controller only after NOT_CONTROLLER.
+    private static func findsControllerItself(_ api: APIKey, _ context: RequestContext) -> Bool {
+        (api == .brokerHeartbeat || api == .brokerRegistration) && Int32(context.caller.clientID) != nil
     }
 
     /// Leaves the request of a node that is cut off unanswered. Later responses would wait behind it,

@@ -31,7 +31,7 @@ enum WorkCommand {
             ),
             CommandOption("decode", .flag, summary: "give records that have a schema to the command as JSON"),
         ],
-        arguments: QueueCommand.name, program: "the program and its arguments, which run without a shell",
+        arguments: .queueName, program: "the program and its arguments, which run without a shell",
         examples: [
             CommandExample("dmq queue work jobs -j 4 -- ./resize --width 200", "four jobs at once"),
             CommandExample(

@@ -121,3 +121,8 @@ extension BrokerConfiguration {
         return rules
     }
 }
+
+extension ConfigurationResourceType {
+    /// Nil for resources whose settings are not in the `SettingTable`.
+    var settingScope: SettingScope? { self == .topic ? .topic : self == .broker ? .broker : nil }
+}

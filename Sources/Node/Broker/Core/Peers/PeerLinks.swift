@@ -12,6 +12,9 @@ struct PeerBroker: Hashable {
 
 /// The connections of one lane to other nodes, opened on first use.
 final class PeerLinks {
+    /// How long another broker may take for an answer; longer than an ordinary request takes there.
+    static let answerMilliseconds: Int64 = 5_000
+
     /// Requests that share a connection. Answers come in the order of the requests, so requests that may wait
     /// at the other node have a connection of their own.
     enum Use: Hashable {
