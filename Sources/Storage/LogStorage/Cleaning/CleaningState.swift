@@ -4,7 +4,7 @@
 // missing. The leader makes a follower whose log ends below that offset copy the whole log again
 // (docs/decisions/0032-a-follower-behind-a-purge-copies-the-log-again.md).
 //
-// The file `.dmq_purgedoffset` in the log's directory holds that offset: a decimal number and a line feed.
+// The file `.dmq_purgedoffset` in the log's directory holds that offset (see `PurgedOffsetFile`).
 // The file is synced before any record is purged. If it is missing or invalid, the offset up to which the log
 // is compacted is used instead, because Kafka and earlier dmq releases may have purged anything below that.
 
@@ -68,7 +68,9 @@ extension LogRecovery {
         let assumed = min(opening.cleanerOffset ?? .zero, log.logEndOffset)
         guard entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) else { return assumed }
         let path = LogLayout.path(place.path, LogLayout.purgedOffsetFile)
-        if let offset = try NumberFile.read(path, fileSystem) { return Offset(offset) }
+        if let offset = try NumberFile.read(path, fileSystem, parse: PurgedOffsetFile.parse) {
+            return Offset(offset)
+        }
         logger.log(.warn, "purged offset unreadable, the cleaner offset is used", [LogField("path", path)])
         return assumed
     }

@@ -48,7 +48,7 @@ final class LogPlace {
     /// Replaces the file of the purged end offset, durably.
     func write(purgedEndOffset offset: Offset) throws(StateFileError) {
         try AtomicFile.replace(
-            LogLayout.path(path, LogLayout.purgedOffsetFile), with: NumberFile.encode(offset.rawValue),
+            LogLayout.path(path, LogLayout.purgedOffsetFile), with: PurgedOffsetFile.encode(offset),
             fileSystem)
     }
 }

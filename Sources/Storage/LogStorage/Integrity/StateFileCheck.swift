@@ -17,12 +17,7 @@ public enum StateFileCheck {
         let work = { @Sendable (place: LogPlace) in
             try checkEpochs(epochs, place)
             if let topicID { try restore(topicID, in: place) }
-            let path = LogLayout.path(place.path, LogLayout.purgedOffsetFile)
-            // A missing file is no sign of damage, because the offset may have come from the cleaner's.
-            if purged > .zero, try place.fileSystem.attributes(of: path) == nil {
-                try place.write(purgedEndOffset: purged)
-            }
-            try place.directory.restore(path, NumberFile.encode(purged.rawValue)) { $0 == .missing }
+            try checkPurgedEndOffset(purged, place)
             guard let newest else { return }
             let intact = try checkSnapshots(upTo: newest, place)
             hasNewest.withLock { $0 = intact.contains(newest) }
@@ -44,6 +39,18 @@ public enum StateFileCheck {
         try place.directory.restore(path, PartitionMetadata(topicID: topicID).encoded()) {
             (try? PartitionMetadata(parsing: $0.bytes ?? [], path: path))?.topicID == topicID
         }
+    }
+
+    private static func checkPurgedEndOffset(_ offset: Offset, _ place: LogPlace) throws {
+        let path = LogLayout.path(place.path, LogLayout.purgedOffsetFile)
+        var isOutdated = false
+        try place.directory.restore(path, PurgedOffsetFile.encode(offset)) { file in
+            // A missing file is no sign of damage, because the offset may have come from the cleaner's.
+            // Nor is the right offset without a checksum, which an earlier release has written.
+            isOutdated = file == .missing ? offset > .zero : file.bytes == NumberFile.encode(offset.rawValue)
+            return isOutdated || file == .missing
+        }
+        if isOutdated { try place.write(purgedEndOffset: offset) }
     }
 
     private static func checkEpochs(_ epochs: LeaderEpochCache, _ place: LogPlace) throws {

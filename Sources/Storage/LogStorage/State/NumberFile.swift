@@ -5,7 +5,9 @@ enum NumberFile {
     private static let maximumByteCount = 64
 
     /// Reads the number; nil if the file is missing, malformed or unreadable.
-    static func read(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) -> Int64? {
+    static func read(_ path: String, _ fileSystem: any FileSystem, parse: ([UInt8]) -> Int64? = parse)
+        throws(StateFileError) -> Int64?
+    {
         do throws(StateFileError) {
             return try AtomicFile.read(path, maximumByteCount: maximumByteCount, fileSystem).flatMap(parse)
         } catch {
