@@ -25,6 +25,7 @@ final class AwaitedRecords {
         entries.append(entry)
         return { [self] batches, now in
             guard let replica else { return }
+            invariant(replica.stream != nil, "\(replica.partition) awaits records without a stream")
             guard let batches else { return replica.leaveStream() }
             entry.batches = batches
             appendArrived(now)

@@ -22,6 +22,10 @@ public final class RelayedRange {
 
     /// - Parameter references: one for each of `followers`; none after a failure.
     public func finish(_ references: [RecordReference]) {
+        invariant(self.references == nil, "the relay finishes the offsets \(offsets) twice")
+        invariant(
+            references.isEmpty || references.count == followers.count,
+            "the relay has \(references.count) references for the followers \(followers)")
         (self.references, mayGrow) = (references, false)
         leader?.forEachFeed { $0.queue($1) }
     }
@@ -54,6 +58,7 @@ final class RelayedRanges {
         while start < leader.log.writtenEndOffset {
             guard let batches = read(start), batches.nextOffset > start else { return false }
             if let last = ranges.last, last.mayGrow, relay.extend(last, by: batches) {
+                invariant(last.references == nil, "the offsets \(last.offsets) grow after their upload")
                 last.offsets = last.offsets.lowerBound..<batches.nextOffset
             } else {
                 let range = RelayedRange(start..<batches.nextOffset, of: leader)

@@ -142,6 +142,7 @@ public final class ReplicaFeed {
 
     /// A log has written records. Those in its tail are copied now, while the CPU's cache has them.
     func noteRecords(of leader: LeaderReplica, in slot: Int) {
+        invariant(slots[slot].leader === leader, "\(leader.partition) feeds slot \(slot), which it lacks")
         let log = leader.log
         // When the window gets tight, all partitions take turns in the queue.
         guard hasRoom, unconfirmedByteCount < windowByteCount / 2, !isRelayed(leader),
@@ -151,16 +152,21 @@ public final class ReplicaFeed {
         message.writer.write(batches.bytes)
     }
 
-    func noteHighWatermark(_ offset: Offset, in slot: Int) { add(.highWatermark(slot: slot, offset), .soon) }
+    func noteHighWatermark(_ offset: Offset, in slot: Int) {
+        invariant(slots[slot].leader != nil, "slot \(slot) gets a high watermark after its end")
+        add(.highWatermark(slot: slot, offset), .soon)
+    }
 
     /// Has the slot's new records and offsets sent when the window allows it.
     func queue(_ slot: Int) {
+        invariant(slots[slot].leader != nil, "slot \(slot) is queued after its end")
         if exchange(&slots[slot].isQueued, with: true) { return }
         queued.append(slot)
         raiseUrgency(to: .now)
     }
 
     func end(_ slot: Int) {
+        invariant(slots[slot].leader != nil, "slot \(slot) ends twice")
         slots[slot].leader = nil
         add(.ended(slot: slot, otherLane: nil), .now)
     }
@@ -174,6 +180,7 @@ public final class ReplicaFeed {
         defer { urgency = .none }
         while true {
             while hasRoom, let slot = queued.removeFirst() {
+                invariant(slots[slot].isQueued, "slot \(slot) is in the queue twice")
                 slots[slot].isQueued = false
                 guard let leader = slots[slot].leader else { continue }
                 if !read(leader, into: slot, access) { leader.endFeed(to: nodeID) }

@@ -26,6 +26,8 @@ public final class ReplicaStream {
         case used(FollowerReplica)
         /// The replica has left, and entries for it are ignored until the leader ends the slot.
         case left
+
+        var replica: FollowerReplica? { if case .used(let replica) = self { replica } else { nil } }
     }
 
     /// The leader's node ID.
@@ -80,6 +82,9 @@ public final class ReplicaStream {
         state = .closed
         context.hasEffects = true
         for case .used(let replica) in slots { replica.leaveStream() }
+        invariant(
+            count == 0 && awaited.isEmpty,
+            "a closed stream keeps \(count) partitions, and awaits records for \(awaited.count)")
     }
 
     /// Appends the records of a message, which are retained without a copy.
@@ -152,13 +157,20 @@ public final class ReplicaStream {
         }
         slots[slot] = .free
         freeSlots.append(slot)
+        invariant(
+            count + freeSlots.count <= slots.count,
+            "\(count) of \(slots.count) slots are in use, and \(freeSlots.count) are free")
     }
 
     // MARK: Events of the replicas
 
     /// No fetch that asks for the replica's records may be under way.
     func add(_ replica: FollowerReplica) {
+        invariant(state == .open, "\(replica.partition) joins a stream that is \(state)")
+        invariant(replica.stream == nil, "\(replica.partition) joins a second stream")
         let slot = freeSlots.popLast() ?? slots.count
+        invariant(slot == slots.count || slots[slot].replica == nil, "slot \(slot) is given out twice")
+        invariant(awaited[slot] == nil, "slot \(slot) still awaits the records of its last partition")
         if slot == slots.count { slots.append(.used(replica)) } else { slots[slot] = .used(replica) }
         count += 1
         let asked = replica.request
@@ -173,6 +185,7 @@ public final class ReplicaStream {
     }
 
     func remove(slot: Int) {
+        invariant(slots[slot].replica != nil, "slot \(slot) is left, but is not in use")
         slots[slot] = .left
         awaited.removeValue(forKey: slot)?.abandon()
         count -= 1
@@ -188,6 +201,9 @@ public final class ReplicaStream {
             logEnd: replica.isSynced ? max(log.syncedEndOffset, reported.logEnd) : log.writtenEndOffset,
             syncedEnd: log.syncedEndOffset, logStart: log.confirmedLogStartOffset)
         if offsets == reported { return }
+        invariant(
+            slots[replica.streamSlot].replica === replica,
+            "\(replica.partition) reports in slot \(replica.streamSlot), which it lacks")
         replica.reportedOffsets = offsets
         send(.progress(slot: replica.streamSlot, offsets))
     }
@@ -208,6 +224,7 @@ public final class ReplicaStream {
             StreamCommand.confirm(byteCount: exchange(&unconfirmedByteCount, with: 0)).write(to: &commands)
         }
         if commands.byteCount == 0 { return nil }
+        invariant(state == .open, "commands are sent before node \(leader) has accepted the stream")
         sequence += 1
         defer { commands.removeAll() }
         return .send(sequence: sequence, commands: commands.bytes)

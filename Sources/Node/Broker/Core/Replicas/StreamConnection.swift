@@ -36,6 +36,8 @@ final class StreamConnection {
     // MARK: Requests
 
     func open(_ route: StreamRoute, _ request: ReplicaStreamRequest, to peer: PeerBroker) {
+        invariant(ended != nil, "a stream opens on a closed connection to node \(key.leader)")
+        invariant(route.connection == nil, "a stream to node \(key.leader) gets a second connection")
         var request = request
         // IDs are not used again, because messages of a closed stream may still arrive.
         (route.connection, route.streamID, request.streamID) = (self, nextStreamID, nextStreamID)

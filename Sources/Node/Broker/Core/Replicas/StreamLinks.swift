@@ -40,6 +40,7 @@ final class StreamLinks: @unchecked Sendable {
     }
 
     private func open(_ stream: ReplicaStream, to peer: PeerBroker) {
+        invariant(routes[ObjectIdentifier(stream)] == nil, "a stream to node \(peer.id) opens twice")
         let shared = sharedCarrier(for: peer.id)
         let carrier = traffic[peer.id]?.isHeavy == true ? nil : shared
         let key = StreamConnection.Key(

@@ -49,6 +49,9 @@ final class LaneUploads: @unchecked Sendable {
         let place = range.place
         let (isOpen, full): (Bool, ObjectAssembler.Object?) = node.assembler.withLock { assembler in
             guard assembler.open.number == place.object else { return (false, nil) }
+            invariant(
+                assembler.open.pieces[place.piece].followers == range.followers,
+                "piece \(place.piece) of object \(place.object) belongs to another range")
             return (true, assembler.append(batches, to: place.piece, limits, now: lane.now))
         }
         if let full { node.upload(full, from: lane) }
@@ -79,7 +82,10 @@ final class LaneUploads: @unchecked Sendable {
         while let (oldest, ended) = uploads.min(by: { $0.key < $1.key }), let result = ended.outcome {
             uploads[oldest] = nil
             let references = try? result.get()
-            for range in ended.ranges { range.finish(references?[range.place.piece] ?? []) }
+            for range in ended.ranges {
+                invariant(range.place.object == oldest, "object \(oldest) has a range of \(range.place)")
+                range.finish(references?[range.place.piece] ?? [])
+            }
         }
     }
 

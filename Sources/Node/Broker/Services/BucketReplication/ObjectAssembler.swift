@@ -38,6 +38,12 @@ struct ObjectAssembler {
     /// Nil if that object is already sealed.
     mutating func seal(_ number: Int, now: UInt64) -> Object? {
         guard number == open.number else { return nil }
+        invariant(
+            !open.listeners.isEmpty && open.listeners.count <= open.pieces.count,
+            "object \(number) has \(open.pieces.count) pieces of \(open.listeners.count) lanes")
+        invariant(
+            open.byteCount == open.pieces.reduce(0) { $0 + $1.byteCount },
+            "the pieces of object \(number) do not add up to its \(open.byteCount) bytes")
         lastSealTime = now
         return exchange(&open, with: Object(number: number + 1))
     }

@@ -74,6 +74,7 @@ final class ObjectCleaner: Sendable {
             try store.delete(key)
         } then: { [self] result in
             state.withLock { state in
+                invariant(state.deletionCount > 0, "the deletion of \(key) was not counted")
                 state.deletionCount -= 1
                 state.deletionFailure = nil
                 guard case .failure(let error) = result else { return }
@@ -87,6 +88,7 @@ final class ObjectCleaner: Sendable {
             try list(store, before: time)?.filter { !pending.contains($0) }
         } then: { [self] result in
             state.withLock { state in
+                invariant(state.isListing, "a listing ends that has not begun")
                 (state.isListing, state.listingFailure) = (false, nil)
                 switch result {
                 case .success(nil): state.deletionFailure = nil

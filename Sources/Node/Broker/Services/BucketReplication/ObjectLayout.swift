@@ -71,6 +71,7 @@ struct ObjectLayout {
             }
             result[index] = pieces[index].followers.map { follower in
                 let span = spans[follower]?.first { $0.contains(range.lowerBound) } ?? range
+                invariant(range.upperBound <= span.upperBound, "the span \(span) cuts the piece \(range)")
                 return RecordReference(object: object, span: span, batches: range, checksum: checksum)
             }
         }

@@ -90,6 +90,7 @@ final class RelayBreaker: Sendable {
         state.withLock { state in
             state.bypassTime = now
             guard let time = state.probeTime, time <= now else { return false }
+            invariant(!isWorking, "a probe is due while the bucket works")
             state.probeTime = nil
             return true
         }
@@ -97,6 +98,7 @@ final class RelayBreaker: Sendable {
 
     func noteProbe(_ result: Result<Void, ObjectStoreError>, now: UInt64) {
         state.withLock { state in
+            invariant(!isWorking && state.probeTime == nil, "a probe ends that has not begun")
             if case .failure(let error) = result {
                 state.reason = error.description
                 state.probeTime = now.adding(milliseconds: state.pauses.next())

@@ -67,6 +67,7 @@ final class SpanDownloads: Sendable {
                 finish(name, .failure(ObjectStoreError(.cancelled, "the download is no longer needed")))
                 continue
             }
+            invariant(buffer.byteCount >= name.span.count, "the buffer is too small for \(name.span)")
             let key = keys.key(of: name.object, from: name.leader)
             bucket.run(.get) { [breaker] store throws(ObjectStoreError) -> IOBuffer in
                 try breaker.check(name.period)
