@@ -69,7 +69,7 @@ extension TestNode {
         var allowed: BrokerClient
         var denied: BrokerClient
         var strange: BrokerClient
-        var answers: [APIKey: String] = [:]
+        var answers: [WireAPI: String] = [:]
         /// Authorization errors that the allowed host has seen.
         var refusals: [String] = []
 

@@ -10,7 +10,7 @@ struct VersionTests {
     /// Asks, and reads the answers.
     private final class Asking: RequestVisitor {
         let client: BrokerClient
-        var seen: Set<APIKey> = []
+        var seen: Set<WireAPI> = []
 
         init(_ client: BrokerClient) { self.client = client }
 

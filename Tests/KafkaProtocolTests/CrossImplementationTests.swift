@@ -72,7 +72,7 @@ struct CrossImplementationTests {
             let lead: Int16 = Self.newerThanKio.contains { name.hasPrefix($0) } ? 1 : 0
             #expect(versions.keys.compactMap { Int16($0) }.max() == ours.versions.upperBound - lead)
         }
-        let lacking: [APIKey] = [
+        let lacking: [WireAPI] = [
             .coordinate, .balance, .reportLoad, .unregisterController, .manageMirror, .updateMirror,
             .mirrorProgress, .commitRemoteLog, .scrub, .setAside, .readReplica, .schemaRegistry, .readSchemas,
             .describeTraffic,

@@ -8,7 +8,7 @@ public struct PeerVersions: Equatable, Sendable {
 
     public init(_ response: APIVersionsResponse) {
         // ApiVersions does not list dmq's own API. Other brokers close the connection when it is used.
-        ranges[APIKey.coordinate.rawValue] = 0...0
+        ranges[WireAPI.coordinate.rawValue] = 0...0
         for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
             ranges[entry.apiKey] = entry.minVersion...entry.maxVersion
         }
@@ -17,7 +17,7 @@ public struct PeerVersions: Equatable, Sendable {
     var isEmpty: Bool { ranges.isEmpty }
 
     /// Nil if the node does not serve the API.
-    public subscript(api: APIKey) -> ClosedRange<Int16>? { ranges[api.rawValue] }
+    public subscript(api: WireAPI) -> ClosedRange<Int16>? { ranges[api.rawValue] }
 
     /// Whether the listener is that of one of Kafka's controllers. Each listener of every dmq release lists
     /// the APIs of both roles.

@@ -36,7 +36,7 @@ struct SettingBoundTests {
 
     /// Writes, reads, replicates, joins groups, commits, ends a transaction, logs in and pushes metrics.
     private static func sendTraffic(to node: BusyNode) {
-        let keys: Set<APIKey> = [
+        let keys: Set<WireAPI> = [
             .produce, .fetch, .heartbeat, .offsetCommit, .consumerGroupHeartbeat, .endTxn, .txnOffsetCommit,
             .createTopics, .createDelegationToken, .pushTelemetry,
         ]

@@ -85,7 +85,7 @@ enum TrafficEndpoints {
         // Otherwise a broker without the API would look like a silent one.
         let question = APIVersionsRequest(clientSoftwareName: "dmq", clientSoftwareVersion: Release.version)
         for (id, response) in try askOthers(question, version: 3, &survey, call) {
-            let isServed = response.apiKeys.contains { $0.apiKey == APIKey.describeTraffic.rawValue }
+            let isServed = response.apiKeys.contains { $0.apiKey == WireAPI.describeTraffic.rawValue }
             if !isServed { survey.exclude(id, .unsupported) }
         }
         return survey

@@ -226,7 +226,8 @@ final class ClientCore: @unchecked Sendable {
                     var error: ClientError?
                     if case .failure(let failure) = result { error = failure }
                     observer.requestEnded(
-                        Request.apiKey, broker: connection.name, nanoseconds: lane.now - start, error: error)
+                        Request.apiKey.reportedKey, broker: connection.name, nanoseconds: lane.now - start,
+                        error: error)
                 }
                 completion(result)
             })

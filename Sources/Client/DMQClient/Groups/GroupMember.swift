@@ -171,7 +171,8 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
                         if code == .none || code == .memberIDRequired { return .success(read(answer.body)) }
                         return .failure(
                             .refused(
-                                broker: answer.node, api: Request.apiKey, subject: subject, code: code,
+                                broker: answer.node, api: Request.apiKey.reportedKey, subject: subject,
+                                code: code,
                                 message: nil))
                     })
             }

@@ -66,7 +66,8 @@ final class ProducerTransactions: @unchecked Sendable {
                     if code == .none { return .success(answer.body) }
                     return .failure(
                         .refused(
-                            broker: answer.node, api: Request.apiKey, subject: "transactional ID \(id)",
+                            broker: answer.node, api: Request.apiKey.reportedKey,
+                            subject: "transactional ID \(id)",
                             code: code, message: nil))
                 })
         }

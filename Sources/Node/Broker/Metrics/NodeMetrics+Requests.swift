@@ -71,7 +71,7 @@ extension NodeMetrics {
         let counts = total
         var sendTimes = lanes.first?.sendTimes
         for lane in lanes.dropFirst() { sendTimes?.merge(lane.sendTimes) }
-        let apis = APIKey.allCases.map { (key: $0, row: Int($0.rawValue)) }
+        let apis = WireAPI.allCases.map { (key: $0, row: Int($0.rawValue)) }
 
         writer.begin(
             MetricFamily(
@@ -97,7 +97,12 @@ extension NodeMetrics {
         writer.write(
             "dmq_request_errors_total", .counter, "errors in responses, by Kafka's code",
             counts.errors.sorted { ($0.key.api, $0.key.code.rawValue) < ($1.key.api, $1.key.code.rawValue) },
-            { [("api", APIKey(rawValue: Int16($0.key.api))?.name ?? "unknown"), ("code", $0.key.code.name)] }
+            {
+                [
+                    ("api", WireAPI(rawValue: Int16($0.key.api))?.name ?? "unknown"),
+                    ("code", $0.key.code.name),
+                ]
+            }
         ) { $0.value }
     }
 

@@ -202,7 +202,7 @@ enum WaitStage: Int, CaseIterable {
     /// Fetch, for records that are not in the page cache.
     case load
 
-    var api: APIKey { self == .records || self == .load ? .fetch : .produce }
+    var api: WireAPI { self == .records || self == .load ? .fetch : .produce }
 }
 
 /// How errors are counted: there are no more combinations than APIs and codes.

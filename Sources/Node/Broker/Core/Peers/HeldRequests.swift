@@ -22,7 +22,9 @@ final class HeldRequests {
         let timer = lane.schedule(afterMilliseconds: exchange.milliseconds) { [weak self] in
             self?.held.removeAll { $0.request.exchange === exchange }
             exchange.fail(
-                .timedOut(node: "\(request.node)", api: exchange.api, milliseconds: exchange.milliseconds))
+                .timedOut(
+                    node: "\(request.node)", api: exchange.api.reportedKey,
+                    milliseconds: exchange.milliseconds))
         }
         held.append((request: request, timer: timer))
     }

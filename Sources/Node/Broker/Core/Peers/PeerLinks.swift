@@ -204,7 +204,7 @@ final class PeerLinks {
     }
 
     /// Logs the error code of another node's response, unless it is usual while leaders change.
-    func noteRefusal(_ code: ErrorCode, of api: APIKey) {
+    func noteRefusal(_ code: ErrorCode, of api: WireAPI) {
         if code == .none || code.isRetriable { return }
         refusals.write(
             .warn, "request refused by another node", now: lane.now,

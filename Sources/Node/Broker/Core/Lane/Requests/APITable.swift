@@ -28,7 +28,7 @@ struct APITraits: OptionSet, Sendable {
 final class ServedAPI: Sendable {
     typealias Handler = @Sendable (RequestContext, BufferSlice, RequestFrame) throws(ProtocolError) -> Void
 
-    let key: APIKey
+    let key: WireAPI
     let versions: ClosedRange<Int16>
     let access: AccessRule
     let traits: APITraits
@@ -39,7 +39,7 @@ final class ServedAPI: Sendable {
 
     /// For a handler that decodes its requests, and checks all permissions.
     init(
-        _ key: APIKey, _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
+        _ key: WireAPI, _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
         decoding handle: @escaping Handler
     ) {
         self.key = key

@@ -21,7 +21,7 @@ final class ConnectionAuthentication {
     enum Input: CaseIterable {
         case versions, handshake, authenticate, other
 
-        init(_ key: APIKey?) {
+        init(_ key: WireAPI?) {
             switch key {
             case .apiVersions: self = .versions
             case .saslHandshake: self = .handshake
