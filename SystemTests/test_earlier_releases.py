@@ -6,6 +6,8 @@ Released has a folder for each release, named after its commit.
 
 import os
 import shutil
+import subprocess
+import sys
 
 import pytest
 
@@ -78,16 +80,32 @@ def test_schemas_their_backup_and_the_profile_of_a_release_open_completely(syste
     stored_schemas.compare(system, RELEASED / release)
 
 
+def compare_client(interface, release):
+    """Returns the exit status, and the changes that break programs of the release."""
+    released = RELEASED / release / "client-interface.txt"
+    command = [sys.executable, ROOT / "tools/client_interface.py", "compare", interface, released]
+    done = subprocess.run(command, capture_output=True, text=True)
+    return done.returncode, done.stderr
+
+
 @pytest.mark.parametrize("release", LATER_RELEASES)
 def test_public_declarations_of_the_client_of_a_release_exist(release):
-    released = set((RELEASED / release / "client-interface.txt").read_text().splitlines()) - {""}
-    current = set(CLIENT_INTERFACE.read_text().splitlines())
-    assert released
-    assert sorted(released - current) == []
-    # A further case breaks every exhaustive switch over the enum.
-    enums = {line.partition(": enum ")[0] for line in released if ": enum " in line}
-    cases = [line for line in current - released if ": case " in line]
-    assert sorted(line for line in cases if line.partition(": case ")[0].rpartition(".")[0] in enums) == []
+    assert compare_client(CLIENT_INTERFACE, release) == (0, "")
+
+
+def test_new_cases_and_missing_declarations_are_reported_also_in_types_of_other_modules(tmp_path):
+    # The client's own enum, a re-exported one, a nested one, and one that only an error's payload exposes.
+    enums = ["ClientError", "APIKey", "AccessControlEntry.Pattern.Kind", "RecordDefect"]
+    cases = {f"{name}.later(_:): case later(Int)" for name in enums}
+    allowed = {"ErrorCode.later: static let later: ErrorCode", "Later: enum Later", "Later.one: case one"}
+    removed = {"UniqueID.high: let high: UInt64", "import: RecordFormat.Offset"}
+    lines = set(CLIENT_INTERFACE.read_text().splitlines())
+    changed = tmp_path / "interface.txt"
+    changed.write_text("\n".join((lines - removed) | cases | allowed))
+    status, faults = compare_client(changed, "d0da922")
+    assert status == 1
+    named = {line.split(": ", 2)[2] for line in faults.splitlines()}
+    assert named == removed | {f"{name}.later(_:)" for name in enums}
 
 
 @pytest.mark.seconds(25)
