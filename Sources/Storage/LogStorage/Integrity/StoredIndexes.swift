@@ -30,8 +30,8 @@ struct StoredIndexes {
             }
             contents[kind] = Array((file.bytes ?? []).prefix(sizes[kind] ?? .max))
         }
-        offsets = entries(.offsetIndex, OffsetIndex.entryByteCount) { OffsetIndex.entry($0, $1, baseOffset) }
-        times = entries(.timeIndex, TimeIndex.entryByteCount) { TimeIndex.entry($0, $1, baseOffset) }
+        offsets = entries(.offsetIndex, OffsetIndex.entryByteCount) { OffsetPosition($0, $1, baseOffset) }
+        times = entries(.timeIndex, TimeIndex.entryByteCount) { TimestampOffset($0, $1, baseOffset) }
     }
 
     private func entries<Entry>(
