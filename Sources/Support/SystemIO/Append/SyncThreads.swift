@@ -36,7 +36,7 @@ final class SyncThreads: @unchecked Sendable {
     private var outcomes = Backlog<Outcome>()
     private var isStopping = false
     private let event: EventDescriptor
-    private var threads: [JoinableThread] = []
+    private var threads = PoolThreads(name: "dmq-sync")
     private let limit: Int
     private let sync: @Sendable (Job) -> Errno?
 
@@ -71,14 +71,7 @@ final class SyncThreads: @unchecked Sendable {
 
     private func startThreads(upTo count: Int) throws(IOError) {
         while threads.count < count {
-            do {
-                let thread = try PosixThread(name: "dmq-sync") { [self] in work() }
-                threads.append(JoinableThread(thread))
-            } catch {
-                // Those that there are will do it.
-                if threads.isEmpty { throw error }
-                return
-            }
+            guard try threads.start({ [self] _ in work() }) else { return }
         }
     }
 
@@ -124,7 +117,6 @@ final class SyncThreads: @unchecked Sendable {
             isStopping = true
             monitor.wakeAll()
         }
-        for thread in threads { thread.join() }
-        threads = []
+        threads.takeAll().end(waits: true)
     }
 }

@@ -5,12 +5,11 @@ internal import Base
 public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held.
 
-    private let name: String
     private let limit: Int
     private let monitor = Monitor()
     private let clock = SystemClock()
     private let pause = Pause()
-    private var threads: [JoinableThread] = []
+    private var threads: PoolThreads
     private var busyCount = 0
     private var request: (source: any DiskJobSource, time: UInt64)?
     /// `stop` raises it, which ends the threads that were started before.
@@ -20,7 +19,7 @@ public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
 
     /// - Parameter limit: the most threads.
     public init(name: String, limit: Int) {
-        self.name = name
+        threads = PoolThreads(name: name)
         self.limit = limit
     }
 
@@ -30,18 +29,14 @@ public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
         let isEarlier = monitor.locked {
             guard time < request?.time ?? .max || threads.isEmpty else { return false }
             request = (source, min(time, request?.time ?? .max))
-            if busyCount >= threads.count, threads.count < limit { startThread() }
+            if busyCount >= threads.count, threads.count < limit {
+                // If no thread at all can be started, the next request tries again.
+                _ = try? threads.start { [self, generation] _ in work(generation) }
+            }
             return true
         }
         // Outside the lock, which the woken thread needs first.
         if isEarlier { monitor.wakeOne() }
-    }
-
-    /// If the process may have no more threads, the present ones do the work. Without any, the next request
-    /// tries again.
-    private func startThread() {
-        let thread = try? JoinableThread(name: name) { [self, generation] in work(generation) }
-        if let thread { threads.append(thread) }
     }
 
     private func work(_ own: Int) {
@@ -94,8 +89,8 @@ public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
             generation += 1
             (request, busyCount) = (nil, 0)
             monitor.wakeAll()
-            return exchange(&threads, with: [])
+            return threads.takeAll()
         }
-        for thread in stopped { if waits { thread.join() } else { thread.detach() } }
+        stopped.end(waits: waits)
     }
 }

@@ -14,16 +14,13 @@ public final class WorkerThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held.
     private let monitor = Monitor()
     private var jobs = Backlog<@Sendable () -> Void>()
-    private var threads: [Int: JoinableThread] = [:]
-    /// The number of threads that were ever started, and the key of the newest.
-    private var startedCount = 0
+    private var threads: PoolThreads
     private var idleCount = 0
     /// Jobs that are being run.
     private var busyCount = 0
     private var isFinishing = false
     private var limit: Int
     private let queueLimit: Int
-    private let name: String
     private let givesWay: Bool
     private let lifetimeNanoseconds: UInt64
 
@@ -41,10 +38,10 @@ public final class WorkerThreads: @unchecked Sendable {
         self.givesWay = givesWay
         self.limit = max(limit, 1)
         self.queueLimit = queueLimit
-        self.name = name
+        threads = PoolThreads(name: name)
     }
 
-    deinit { invariant(threads.isEmpty, "worker threads \(name) were let go of without finish()") }
+    deinit { invariant(threads.isEmpty, "worker threads \(threads.name) were let go of without finish()") }
 
     /// Queues a job; jobs are begun in their order.
     /// - Returns: false, and the job is not taken, when as many wait as may, or after `finish`.
@@ -54,13 +51,9 @@ public final class WorkerThreads: @unchecked Sendable {
             if isFinishing || jobs.count >= queueLimit { return .success(false) }
             if idleCount <= jobs.count && threads.count < limit {
                 do throws(IOError) {
-                    startedCount += 1
-                    threads[startedCount] = try JoinableThread(name: name) { [self, startedCount] in
-                        work(startedCount)
-                    }
+                    try threads.start { [self] in work($0) }
                 } catch {
-                    // Those that there are will come to it.
-                    if threads.isEmpty { return .failure(error) }
+                    return .failure(error)
                 }
             }
             jobs.append(job)
@@ -90,7 +83,7 @@ public final class WorkerThreads: @unchecked Sendable {
                 // The last thread stays, so that a pool that has worked once never fails to take a job.
                 let mayEnd = threads.count > 1
                 if mayEnd, SystemClock().monotonicNanoseconds() >= end {
-                    threads.removeValue(forKey: key)?.detach()
+                    threads.detach(key)
                     return nil
                 }
                 idleCount += 1
@@ -118,20 +111,16 @@ public final class WorkerThreads: @unchecked Sendable {
 
     /// Waits until all jobs are done, those that wait included, and ends the threads. Not to be called from a
     /// job.
-    public func finish() {
-        for thread in takeThreads() { thread.join() }
-    }
+    public func finish() { takeThreads().end(waits: true) }
 
     /// As `finish`, but without waiting: the threads end when the jobs are done.
-    func detach() {
-        for thread in takeThreads() { thread.detach() }
-    }
+    func detach() { takeThreads().end(waits: false) }
 
-    private func takeThreads() -> [JoinableThread] {
+    private func takeThreads() -> PoolThreads {
         monitor.locked {
             isFinishing = true
             monitor.wakeAll()
-            return Array(exchange(&threads, with: [:]).values)
+            return threads.takeAll()
         }
     }
 
