@@ -7,24 +7,22 @@ internal import SystemIO
 /// connection exists before the first request.
 final class RelayStore: ServiceThreads {
     /// Each has threads of its own, so that a backlog of one delays no other.
-    enum Purpose: Int, CaseIterable { case put, get, clean }
+    enum Purpose: CaseIterable { case put, get, clean }
 
     /// Runs a job on another thread; false if it is not taken.
     typealias Submit = @Sendable (Purpose, @escaping @Sendable () -> Void) -> Bool
 
     let store: any ObjectStore
     private let submit: Submit
-    private let pools: [WorkerThreads]
+    private let pools: WorkerPools<Purpose>
 
     /// Transfers end at their deadlines, so only deletions can reach this.
     private static let queueLimit = 1 << 16
 
     /// - Parameter submit: replaces the threads in a simulation.
     init(_ store: any ObjectStore, threadCount: Int = 1, submit: Submit? = nil) {
-        let pools = Purpose.allCases.map {
-            WorkerThreads(limit: threadCount, queueLimit: Self.queueLimit, name: "dmq-relay-\($0)")
-        }
-        let onThreads: Submit = { (try? pools[$0.rawValue].submit($1)) == true }
+        let pools = WorkerPools<Purpose>(name: "dmq-relay", queueLimit: Self.queueLimit) { _ in threadCount }
+        let onThreads: Submit = { pools.submit($0, $1) }
         self.store = store
         self.pools = pools
         self.submit = submit ?? onThreads
@@ -63,5 +61,5 @@ final class RelayStore: ServiceThreads {
 
     func finishBeforeLanes() { store.close() }
 
-    func finishAfterLanes() { for pool in pools { pool.finish() } }
+    func finishAfterLanes() { pools.finish() }
 }

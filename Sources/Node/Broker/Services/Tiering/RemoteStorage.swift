@@ -12,7 +12,7 @@ internal import Transport
 /// rate limits and the current failures.
 final class RemoteStorage: ServiceThreads {
     /// Each has threads of its own, so that a backlog of one delays no other.
-    enum Purpose: Int, CaseIterable { case uploads, upkeep, reads, searches, checks }
+    enum Purpose: CaseIterable { case uploads, upkeep, reads, searches, checks }
 
     /// Runs `work`, then `then`, on another thread; false if they are not taken.
     typealias Submit =
@@ -26,7 +26,7 @@ final class RemoteStorage: ServiceThreads {
     let failures: RemoteFailures
     let uploadThrottle = ReplicationThrottle()
     private let submit: Submit
-    private let pools: [WorkerThreads]
+    private let pools: WorkerPools<Purpose>
     private let pause = Pause()
     private let isClosed = Atomic(false)
 
@@ -40,22 +40,18 @@ final class RemoteStorage: ServiceThreads {
         _ store: any ObjectStore, _ settings: SettingValues, logger: Logger, hasPassedCheck: Bool = false,
         submit: Submit? = nil
     ) {
-        let pools = Purpose.allCases.map { purpose in
-            let setting =
-                switch purpose {
-                case .uploads, .checks: BrokerSettings.remoteCopierThreads
-                case .upkeep: BrokerSettings.remoteExpirationThreads
-                case .reads, .searches: BrokerSettings.remoteReaderThreads
-                }
-            return WorkerThreads(
-                limit: settings[setting], queueLimit: Self.queueLimit, name: "dmq-s3-\(purpose)")
+        let pools = WorkerPools<Purpose>(name: "dmq-s3", queueLimit: Self.queueLimit) { purpose in
+            switch purpose {
+            case .uploads, .checks: settings[BrokerSettings.remoteCopierThreads]
+            case .upkeep: settings[BrokerSettings.remoteExpirationThreads]
+            case .reads, .searches: settings[BrokerSettings.remoteReaderThreads]
+            }
         }
         let onThreads: Submit = { purpose, work, then in
-            let isTaken = try? pools[purpose.rawValue].submit {
+            pools.submit(purpose) {
                 work()
                 then()
             }
-            return isTaken == true
         }
         self.store = store
         self.hasPassedCheck = hasPassedCheck
@@ -166,7 +162,7 @@ final class RemoteStorage: ServiceThreads {
         store.close()
     }
 
-    func finishAfterLanes() { for pool in pools { pool.finish() } }
+    func finishAfterLanes() { pools.finish() }
 }
 
 extension BrokerLanes {
