@@ -9,16 +9,18 @@ public struct Slicer {
     /// The units of a call that changes the file system.
     static let fileCost = 20
 
-    private let budget: Int
-    private let timeLimit: TimeLimit?
+    private let budget: WorkBudget
+    private let timeSource: (any TimeSource)?
     private let submit: Submit
 
     /// - Parameters:
     ///   - budget: the units after which a slice ends.
     ///   - timeLimit: ends it earlier, because a busy disk can make a unit take far longer.
     public init(budget: Int, timeLimit: TimeLimit? = nil, submit: @escaping Submit) {
-        self.budget = budget
-        self.timeLimit = timeLimit
+        // A slice ends only when it has exceeded its time limit.
+        self.budget = WorkBudget(
+            units: budget, nanoseconds: timeLimit?.nanoseconds.addingSaturated(1) ?? .max)
+        timeSource = timeLimit?.source
         self.submit = submit
     }
 
@@ -29,19 +31,18 @@ public struct Slicer {
     /// - Returns: the units of that slice.
     @discardableResult
     public func run(_ step: @escaping () -> Int?, then: @escaping () -> Void) -> Int {
-        let start = timeLimit?.source.monotonicNanoseconds() ?? 0
-        var spent = 0
-        while spent < budget {
+        var start = timeSource?.monotonicNanoseconds() ?? 0
+        var budget = budget
+        while !budget.isSpent {
             guard let units = step() else {
                 then()
-                return spent
+                return budget.spentUnits
             }
-            spent += units
-            if let timeLimit, timeLimit.source.monotonicNanoseconds() - start > timeLimit.nanoseconds {
-                break
-            }
+            let now = timeSource?.monotonicNanoseconds() ?? 0
+            budget.spend(units, nanoseconds: now - start)
+            start = now
         }
         submit { run(step, then: then) }
-        return spent
+        return budget.spentUnits
     }
 }

@@ -4,9 +4,8 @@ internal import Transport
 
 /// Spreads work over the turns of a lane, so that requests and heartbeats are served in between.
 ///
-/// Slices run in order, until the turn's budget is spent. Work is counted, so that tests and simulations
-/// see it divided. One unit is a record, an offset or a similar item of a few microseconds. A turn also ends
-/// by the clock, because a busy machine or a slow disk can make a unit take far longer.
+/// Slices run in order, until the turn's `WorkBudget` is spent. One unit is a record, an offset or a similar
+/// item of a few microseconds.
 final class SlicedWork: @unchecked Sendable {
     // @unchecked: touched on its lane only.
 
@@ -23,7 +22,9 @@ final class SlicedWork: @unchecked Sendable {
     private let lane: Lane
     /// Has at most one slice for each coordinator, duty and request in flight.
     private var waiting = Backlog<(slice: Slice, origin: StaticString)>()
-    private var spent = (turn: 0, units: 0, nanoseconds: UInt64(0))
+    private var budget = WorkBudget(units: turnBudget, nanoseconds: turnNanoseconds)
+    /// The turn whose work `budget` counts.
+    private var countedTurn = 0
     private var isScheduled = false
     private var hasEnded = false
 
@@ -57,15 +58,14 @@ final class SlicedWork: @unchecked Sendable {
 
     private func hasBudget() -> Bool {
         let turn = lane.counters.turns.value
-        if turn != spent.turn { spent = (turn, 0, 0) }
-        return spent.units < Self.turnBudget && spent.nanoseconds < Self.turnNanoseconds
+        if exchange(&countedTurn, with: turn) != turn { budget.renew() }
+        return !budget.isSpent
     }
 
     private func perform(_ slice: Slice) {
         let start = lane.timeSource.monotonicNanoseconds()
         let units = slice()
-        spent.nanoseconds += lane.timeSource.monotonicNanoseconds() - start
-        spent.units += max(units, 1)
+        budget.spend(max(units, 1), nanoseconds: lane.timeSource.monotonicNanoseconds() - start)
     }
 
     private func schedule() {
