@@ -27,4 +27,19 @@ import Testing
         }
         #expect(taken > 3_000)
     }
+
+    @Test("Elements can be removed at their reported places, and the others keep their order")
+    func removal() {
+        var random = SeededGenerator(seed: 12)
+        var queue = DeadlineQueue<Int>()
+        let deadlines = (0..<1_000).map { _ in Int64.random(in: 0..<40, using: &random) }
+        var places = deadlines.map { _ in -1 }
+        for element in deadlines.indices { queue.add(element, at: deadlines[element]) { places[$0] = $1 } }
+        let elements = deadlines.indices.shuffled(using: &random)
+        for element in elements[..<500] { queue.remove(at: places[element]) { places[$0] = $1 } }
+        var taken: [Int] = []
+        while let due = queue.takeDue(.max) { taken.append(due.element) }
+        let expected = elements[500...].sorted { (deadlines[$0], $0) < (deadlines[$1], $1) }
+        #expect(taken == expected)
+    }
 }

@@ -1,7 +1,8 @@
 /// A priority queue of scheduled elements: a binary heap ordered by deadline. Elements with equal deadlines
 /// come out in insertion order, so that a run can be replayed.
 ///
-/// Only the earliest element can be removed. The caller checks whether it was cancelled in the meantime.
+/// Most callers take only the earliest element, and check whether it was cancelled in the meantime. To remove
+/// others, track their places: make every change with a `moved` closure, which gets each new place.
 public struct DeadlineQueue<Element> {
     @usableFromInline
     struct Entry {
@@ -35,41 +36,66 @@ public struct DeadlineQueue<Element> {
     /// The earliest deadline.
     @inlinable public var first: Int64? { heap.first?.deadline }
 
+    /// Makes room for `count` elements, so that adding them does not allocate.
+    @inlinable
+    public mutating func reserveCapacity(_ count: Int) { heap.reserveCapacity(count) }
+
     /// - Parameter deadline: in the unit of the caller's clock.
     @inlinable
-    public mutating func add(_ element: Element, at deadline: Int64) {
+    public mutating func add(
+        _ element: Element, at deadline: Int64, moved: (Element, _ place: Int) -> Void = { _, _ in }
+    ) {
         heap.append(Entry(deadline: deadline, order: nextOrder, element: element))
         nextOrder += 1
-        var place = heap.count - 1
-        while place > 0 {
-            let above = (place - 1) / 2
-            if !heap[place].isBefore(heap[above]) { break }
-            heap.swapAt(place, above)
-            place = above
-        }
+        let place = rise(from: heap.count - 1, moved)
+        moved(element, place)
     }
 
     /// Takes the earliest out if its deadline is `now` or before.
     @inlinable
-    public mutating func takeDue(_ now: Int64) -> (element: Element, deadline: Int64)? {
+    public mutating func takeDue(_ now: Int64, moved: (Element, _ place: Int) -> Void = { _, _ in }) -> (
+        element: Element, deadline: Int64
+    )? {
         guard let earliest = heap.first, earliest.deadline <= now else { return nil }
-        let last = heap.removeLast()
-        if !heap.isEmpty {
-            heap[0] = last
-            sink()
-        }
+        remove(at: 0, moved: moved)
         return (earliest.element, earliest.deadline)
     }
 
+    /// Removes an element, given the last place that was reported for it.
     @inlinable
-    mutating func sink() {
-        var place = 0
+    public mutating func remove(at place: Int, moved: (Element, _ place: Int) -> Void) {
+        let last = heap.removeLast()
+        if place == heap.count { return }
+        heap[place] = last
+        var end = sink(from: place, moved)
+        if end == place { end = rise(from: place, moved) }
+        moved(last.element, end)
+    }
+
+    /// Returns the entry's new place, and reports the entries that it has passed. So does `sink`.
+    @inlinable @inline(__always)
+    mutating func rise(from start: Int, _ moved: (Element, Int) -> Void) -> Int {
+        var place = start
+        while place > 0 {
+            let above = (place - 1) / 2
+            if !heap[place].isBefore(heap[above]) { break }
+            heap.swapAt(place, above)
+            moved(heap[place].element, place)
+            place = above
+        }
+        return place
+    }
+
+    @inlinable @inline(__always)
+    mutating func sink(from start: Int, _ moved: (Element, Int) -> Void) -> Int {
+        var place = start
         while true {
             var below = 2 * place + 1
-            if below >= heap.count { return }
+            if below >= heap.count { return place }
             if below + 1 < heap.count && heap[below + 1].isBefore(heap[below]) { below += 1 }
-            if !heap[below].isBefore(heap[place]) { return }
+            if !heap[below].isBefore(heap[place]) { return place }
             heap.swapAt(place, below)
+            moved(heap[place].element, place)
             place = below
         }
     }
