@@ -75,7 +75,7 @@ struct FormObject {
     func bytes(_ name: String?, _ names: PartFields) throws(RecordFault) -> [UInt8]? {
         guard let name, let text = try text(name) else { return nil }
         if name == names.text { return Array(text.utf8) }
-        guard let bytes = name == names.hex ? Hexadecimal.bytes(text) : Base64.bytes(text) else {
+        guard let bytes = name == names.hex ? Hexadecimal.bytes(text.utf8) : Base64.bytes(text) else {
             throw RecordFault(
                 "\(name) must be \(name == names.hex ? "pairs of hexadecimal digits" : "base64")")
         }

@@ -127,7 +127,7 @@ public struct IncomingRecord {
         let isDecoded = (printedID != nil && object[names.error] == nil) || (isDocument && label != nil)
         if let json = field == names.json ? object[names.json] : isDecoded ? plain : nil {
             if let hex = label?["hex"]?.text, label?["json"]?.text == json.printed,
-                let bytes = Hexadecimal.bytes(hex)
+                let bytes = Hexadecimal.bytes(hex.utf8)
             {
                 content[part] = bytes
                 return

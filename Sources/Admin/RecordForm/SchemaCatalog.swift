@@ -58,7 +58,7 @@ public final class SchemaCatalog {
                 texts += [reference.name, reference.text]
             }
             let digest = MD5.digest(Array(texts.joined(separator: "\0").utf8))
-            fingerprint = Hexadecimal.text(Array(digest.prefix(8)))
+            fingerprint = Hexadecimal.text(digest.prefix(8))
             label = #"{"guid":"\#(guidText)","fingerprint":"\#(fingerprint)"}"#
         }
     }

@@ -1,3 +1,5 @@
+internal import Base
+
 /// How keys, values and headers are shown.
 enum ByteFormat: String, CaseIterable {
     case text, hex, json, base64
@@ -7,23 +9,12 @@ enum ByteFormat: String, CaseIterable {
         guard let bytes else { return .null }
         switch self {
         case .text: return .text(String(decoding: bytes, as: UTF8.self))
-        case .hex: return .text(Self.hexadecimal(bytes))
+        case .hex: return .text(Hexadecimal.text(bytes))
         case .base64: return .text(Self.base64(bytes))
         case .json:
             if let json = CompactJSON.text(bytes) { return .json(json) }
             return .text(String(decoding: bytes, as: UTF8.self))
         }
-    }
-
-    private static func hexadecimal(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        var result: [UInt8] = []
-        result.reserveCapacity(bytes.count * 2)
-        for byte in bytes {
-            result.append(digits[Int(byte >> 4)])
-            result.append(digits[Int(byte & 0x0F)])
-        }
-        return String(decoding: result, as: UTF8.self)
     }
 
     /// Base64 of RFC 4648, section 4, with padding.
@@ -132,16 +123,12 @@ struct CompactJSON {
             output.append(escape)
             guard escape == UInt8(ascii: "u") else { continue }
             for _ in 0..<4 {
-                guard let digit = next, Self.isHexadecimal(digit) else { return false }
+                guard let digit = next, Hexadecimal.isDigit(digit) else { return false }
                 position += 1
                 output.append(digit)
             }
         }
         return false
-    }
-
-    private static func isHexadecimal(_ byte: UInt8) -> Bool {
-        isDigit(byte) || (UInt8(ascii: "a")...UInt8(ascii: "f")).contains(byte | 0x20)
     }
 
     private static func isDigit(_ byte: UInt8) -> Bool {

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Why bytes are not a record batch that may be stored or read. Closed; the values say what was found.
 public enum RecordBatchError: Error, Hashable, Sendable {
     /// Fewer bytes than the header, or than the length that the header states.
@@ -94,8 +96,8 @@ extension RecordBatchError: CustomStringConvertible {
         case .trailingBytes(let have, let need):
             "the record batch takes \(need) bytes but \(have) were given"
         case .checksumMismatch(let stored, let computed):
-            "CRC-32C does not match: the batch says 0x\(hexadecimal(stored)), "
-                + "its bytes give 0x\(hexadecimal(computed))"
+            "CRC-32C does not match: the batch says 0x\(Hexadecimal.padded(stored)), "
+                + "its bytes give 0x\(Hexadecimal.padded(computed))"
         case .unknownCodec(let number):
             "compression codec \(number) is unknown: 0 none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd are"
         case .invalidBaseOffset(let offset): "base offset \(offset) cannot be one"
@@ -110,11 +112,6 @@ extension RecordBatchError: CustomStringConvertible {
         case .decompressedTooLarge(let codec, let maximum):
             "\(codec) records take more than the allowed \(maximum) bytes when decompressed"
         }
-    }
-
-    private func hexadecimal(_ value: UInt32) -> String {
-        let digits = String(value, radix: 16)
-        return String(repeating: "0", count: 8 - digits.count) + digits
     }
 }
 

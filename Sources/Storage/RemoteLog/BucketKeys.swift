@@ -10,6 +10,7 @@
 // Of the last four, the greatest key counts. A request that reaches the store late therefore cannot bring an
 // older state back, and no conditional writes are needed.
 
+internal import Base
 public import RecordFormat
 
 /// The keys of one partition's objects.
@@ -33,7 +34,7 @@ public struct PartitionKeys: Hashable, Sendable {
 
     /// A name that no other topic or cluster has.
     public static func newFolder(of topic: TopicID, nonce: UInt64) -> String {
-        "\(topic)-\(padded(nonce, to: 16, radix: 16))"
+        "\(topic)-\(Hexadecimal.padded(nonce))"
     }
 
     public var segmentPrefix: String { "segments/\(folder)/\(partition)/" }
@@ -48,7 +49,7 @@ public struct PartitionKeys: Hashable, Sendable {
     public func key(of segment: RemoteSegment) -> String {
         let start = padded(segment.startOffset.rawValue, to: 20)
         let end = padded(segment.endOffset.rawValue, to: 20)
-        let nonce = padded(segment.nonce, to: 16, radix: 16)
+        let nonce = Hexadecimal.padded(segment.nonce)
         return "\(segmentPrefix)\(start)-\(end)-\(segment.leaderEpoch)-\(nonce)\(Self.suffix)"
     }
 
@@ -86,7 +87,7 @@ func majorVersion(of key: String) -> Int64 {
     key.split(separator: "/").last.flatMap { Int64($0.prefix { $0 != "-" }) } ?? 0
 }
 
-private func padded(_ number: some BinaryInteger, to width: Int, radix: Int = 10) -> String {
-    let digits = String(number, radix: radix)
+private func padded(_ number: some BinaryInteger, to width: Int) -> String {
+    let digits = String(number)
     return String(repeating: "0", count: max(width - digits.utf8.count, 0)) + digits
 }

@@ -79,8 +79,7 @@ extension Unicode.Scalar {
         case 0x0A: return "\\n"
         case 0x0D: return "\\r"
         case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069:
-            let digits = String(value, radix: 16)
-            return "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
+            return "\\u" + Hexadecimal.padded(UInt16(value))
         default: return nil
         }
     }

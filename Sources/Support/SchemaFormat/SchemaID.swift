@@ -87,9 +87,5 @@ public struct SchemaGUID: Hashable, Sendable, LosslessStringConvertible {
         self.value = value
     }
 
-    public var description: String {
-        let digits = Array(String(value, radix: 16))
-        let padded: [Character] = Array(repeating: "0", count: 32 - digits.count) + digits
-        return [0..<8, 8..<12, 12..<16, 16..<20, 20..<32].map { String(padded[$0]) }.joined(separator: "-")
-    }
+    public var description: String { Hexadecimal.uuid(value) }
 }

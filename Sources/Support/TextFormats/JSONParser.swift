@@ -229,9 +229,7 @@ struct JSONParser<Tree: JSONTree> {
     private mutating func fourDigits() -> UInt32? {
         var number: UInt32 = 0
         for _ in 0..<4 {
-            guard let byte = next, let digit = Character(Unicode.Scalar(byte)).hexDigitValue else {
-                return nil
-            }
+            guard let byte = next, let digit = Hexadecimal.value(of: byte) else { return nil }
             number = number << 4 | UInt32(digit)
             position += 1
         }

@@ -140,8 +140,7 @@ public struct JavaProperties: Hashable, Sendable {
     }
 
     private static func escape(_ unit: UInt16) -> [UInt8] {
-        let digits = String(unit, radix: 16, uppercase: true)
-        return Array(("\\u" + String(repeating: "0", count: 4 - digits.utf8.count) + digits).utf8)
+        Array(("\\u" + Hexadecimal.padded(unit, uppercase: true)).utf8)
     }
 
     /// The content of a file with the same lines.
@@ -213,28 +212,13 @@ public struct JavaProperties: Hashable, Sendable {
             case UInt8(ascii: "f"): units.append(0x0C)
             case UInt8(ascii: "u"):
                 let digits = rest.prefix(4)
-                guard digits.count == 4, let unit = hexadecimal(digits) else { return nil }
-                units.append(unit)
+                guard digits.count == 4, let pair = Hexadecimal.bytes(digits) else { return nil }
+                units.append(UInt16(pair[0]) << 8 | UInt16(pair[1]))
                 rest = rest.dropFirst(4)
             default: units.append(UInt16(escaped))
             }
         }
         return String(validating: units, as: UTF16.self)
-    }
-
-    private static func hexadecimal(_ digits: ArraySlice<UInt8>) -> UInt16? {
-        var value: UInt16 = 0
-        for digit in digits {
-            switch digit {
-            case UInt8(ascii: "0")...UInt8(ascii: "9"): value = value << 4 | UInt16(digit - UInt8(ascii: "0"))
-            case UInt8(ascii: "a")...UInt8(ascii: "f"):
-                value = value << 4 | UInt16(digit - UInt8(ascii: "a") + 10)
-            case UInt8(ascii: "A")...UInt8(ascii: "F"):
-                value = value << 4 | UInt16(digit - UInt8(ascii: "A") + 10)
-            default: return nil
-            }
-        }
-        return value
     }
 
     /// As Java writes it: spaces are escaped in keys and at the beginning of values.

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Text of which some bytes are written as a percent sign and two digits (RFC 3986).
 public enum PercentText {
     /// Encodes all bytes but ASCII letters, digits and those of `kept`.
@@ -8,8 +10,7 @@ public enum PercentText {
             if letter.isASCII, letter.isLetter || letter.isNumber || kept.utf8.contains(byte) {
                 result.append(letter)
             } else {
-                result += byte < 16 ? "%0" : "%"
-                result += String(byte, radix: 16, uppercase: true)
+                result += "%" + Hexadecimal.padded(byte, uppercase: true)
             }
         }
         return result
@@ -28,21 +29,12 @@ public enum PercentText {
                 position += 1
                 continue
             }
-            guard position + 2 < bytes.count, let high = digit(bytes[position + 1]),
-                let low = digit(bytes[position + 2]), high | low != 0
+            guard position + 2 < bytes.count, let high = Hexadecimal.value(of: bytes[position + 1]),
+                let low = Hexadecimal.value(of: bytes[position + 2]), high | low != 0
             else { return nil }
             result.append(high << 4 | low)
             position += 3
         }
         return String(validating: result, as: UTF8.self)
-    }
-
-    private static func digit(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-        case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10
-        case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-        default: nil
-        }
     }
 }

@@ -1,4 +1,4 @@
-internal import RecordForm
+internal import Base
 
 /// Resolves the escapes of JSON in text that need not be JSON. What is no valid escape stays as it is.
 enum JSONEscapes {
@@ -62,7 +62,7 @@ enum JSONEscapes {
         else { return nil }
         var unit: UInt32 = 0
         for position in start + 2..<start + 6 {
-            guard let digit = Hexadecimal.value(text.byte(at: position)) else { return nil }
+            guard let digit = Hexadecimal.value(of: text.byte(at: position)) else { return nil }
             unit = unit << 4 | UInt32(digit)
         }
         return unit

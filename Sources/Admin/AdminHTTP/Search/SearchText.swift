@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordForm
 internal import SchemaFormat
 
@@ -22,7 +23,7 @@ final class SearchText {
         resolvedSpellings = spellings
         isNumber = text.allSatisfy("-0123456789".utf8.contains)
         let digits = text.starts(with: "0x".utf8) ? String(decoding: text.dropFirst(2), as: UTF8.self) : nil
-        binary = digits.flatMap(Hexadecimal.bytes).map { ByteSearch($0) }
+        binary = digits.flatMap { Hexadecimal.bytes($0.utf8) }.map { ByteSearch($0) }
         for spelling in spaced where spelling.contains(JSONEscapes.backslash) {
             let count = JSONEscapes.resolve(spelling.span.bytes, into: &buffer)
             resolvedSpellings.append(ByteSearch(buffer[..<count]))

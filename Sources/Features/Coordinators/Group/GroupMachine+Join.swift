@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
@@ -54,21 +55,7 @@ struct Joiner {
 
 extension UniqueID {
     /// The ID in the standard UUID format of 36 characters (RFC 4122).
-    var hyphenated: String {
-        let digits = Array((Self.hexadecimal(high) + Self.hexadecimal(low)).utf8)
-        var text: [UInt8] = []
-        text.reserveCapacity(36)
-        for (place, digit) in digits.enumerated() {
-            if place == 8 || place == 12 || place == 16 || place == 20 { text.append(UInt8(ascii: "-")) }
-            text.append(digit)
-        }
-        return String(decoding: text, as: UTF8.self)
-    }
-
-    private static func hexadecimal(_ number: UInt64) -> String {
-        let digits = String(number, radix: 16)
-        return String(repeating: "0", count: 16 - digits.count) + digits
-    }
+    var hyphenated: String { Hexadecimal.uuid(UInt128(high) << 64 | UInt128(low)) }
 }
 
 /// Handling of JoinGroup for classic groups.

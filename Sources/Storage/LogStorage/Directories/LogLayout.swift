@@ -23,6 +23,7 @@
 // A name followed by `.tmp` is a write that was not finished; it may be removed when the log directory is
 // opened.
 
+internal import Base
 public import RecordFormat
 
 /// The kind of a segment's file; the raw value is its file name extension.
@@ -174,7 +175,8 @@ public enum LogLayout {
     public static func directoryName(
         _ partition: TopicPartition, _ suffix: PartitionDirectorySuffix, id: (UInt64, UInt64)
     ) -> String {
-        let tail = "-\(partition.partition).\(hexadecimal(id.0))\(hexadecimal(id.1))-\(suffix.rawValue)"
+        let digits = Hexadecimal.padded(id.0) + Hexadecimal.padded(id.1)
+        let tail = "-\(partition.partition).\(digits)-\(suffix.rawValue)"
         let room = max(0, maximumNameByteCount - tail.utf8.count)
         return String(partition.topic.prefix(room)) + tail
     }
@@ -185,7 +187,7 @@ public enum LogLayout {
             let withoutSuffix = name.dropLast(suffix.rawValue.utf8.count + 1)
             guard let dot = withoutSuffix.lastIndex(of: ".") else { return nil }
             let id = withoutSuffix[dot...].dropFirst()
-            guard id.utf8.count == directoryIDDigits, id.utf8.allSatisfy(isHexadecimalDigit),
+            guard id.utf8.count == directoryIDDigits, id.utf8.allSatisfy(Hexadecimal.isDigit),
                 let partition = partition(withoutSuffix[..<dot])
             else { return nil }
             return PartitionDirectoryName(partition: partition, suffix: suffix)
@@ -221,10 +223,6 @@ public enum LogLayout {
 
     static func isDigit(_ byte: UInt8) -> Bool { byte >= UInt8(ascii: "0") && byte <= UInt8(ascii: "9") }
 
-    private static func isHexadecimalDigit(_ byte: UInt8) -> Bool {
-        isDigit(byte) || (byte | 0x20 >= UInt8(ascii: "a") && byte | 0x20 <= UInt8(ascii: "f"))
-    }
-
     static func isTopicByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"): true
@@ -232,10 +230,5 @@ public enum LogLayout {
         case UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: "-"): true
         default: false
         }
-    }
-
-    private static func hexadecimal(_ value: UInt64) -> String {
-        let digits = String(value, radix: 16)
-        return String(repeating: "0", count: 16 - digits.utf8.count) + digits
     }
 }

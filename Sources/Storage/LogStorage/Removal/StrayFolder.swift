@@ -61,9 +61,7 @@ public struct StrayFolder: Sendable {
     }
 
     /// Eight hexadecimal digits, by which an operator chooses among the folders of a partition.
-    public var id: String {
-        String(String(1 << 32 | UInt64(IndexDigest(of: Array(path.utf8)).checksum), radix: 16).dropFirst())
-    }
+    public var id: String { Hexadecimal.padded(IndexDigest(of: Array(path.utf8)).checksum) }
 
     /// Whether acknowledged records are believed to be missing from the log.
     public var isLoss: Bool { summary?.isLoss ?? reason?.isLoss ?? false }

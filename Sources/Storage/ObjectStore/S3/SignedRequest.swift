@@ -51,13 +51,11 @@ struct SignedRequest {
         }
         let authorization =
             "authorization: \(Self.algorithm) Credential=\(credentials.keyID)/\(scope), "
-            + "SignedHeaders=\(names), Signature=\(Self.hexadecimal(code))"
+            + "SignedHeaders=\(names), Signature=\(Hexadecimal.text(code))"
         return sorted.map { "\($0.key): \($0.value)" } + [authorization]
     }
 
-    static func hash(_ text: String) -> String { hexadecimal(HashFunction.sha256.digest(Array(text.utf8))) }
-
-    private static func hexadecimal(_ bytes: [UInt8]) -> String {
-        bytes.map { "\($0 < 16 ? "0" : "")\(String($0, radix: 16))" }.joined()
+    static func hash(_ text: String) -> String {
+        Hexadecimal.text(HashFunction.sha256.digest(Array(text.utf8)))
     }
 }

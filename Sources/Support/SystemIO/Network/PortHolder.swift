@@ -21,8 +21,7 @@ public enum PortHolder {
     /// Inodes of the sockets that listen on `port`, from lines such as
     /// `0: 0100007F:2384 00000000:0000 0A ... inode`.
     private static func listeningInodes(_ port: UInt16) -> [Substring] {
-        let digits = String(port, radix: 16, uppercase: true)
-        let suffix = ":" + String(repeating: "0", count: 4 - digits.count) + digits
+        let suffix = ":" + Hexadecimal.padded(port, uppercase: true)
         return ["/proc/net/tcp", "/proc/net/tcp6"].flatMap { path in
             KernelText.content(of: path).split(separator: "\n").compactMap { line -> Substring? in
                 let fields = line.split(separator: " ")

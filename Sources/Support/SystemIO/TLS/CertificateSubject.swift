@@ -1,3 +1,4 @@
+internal import Base
 internal import COpenSSL
 
 /// The subject of a certificate in RFC 2253's form, as in `CN=node1,O=Example`.
@@ -47,8 +48,7 @@ extension CertificateSubject {
         let type = identifier(X509_NAME_ENTRY_get_object(entry))
         let value = X509_NAME_ENTRY_get_data(entry)
         if let keyword = keywords[type], let text = text(value) { return "\(keyword)=\(escaped(text))" }
-        let digits = encoding(value).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
-        return "\(keywords[type] ?? type)=#\(digits.joined())"
+        return "\(keywords[type] ?? type)=#\(Hexadecimal.text(encoding(value)))"
     }
 
     private static func identifier(_ object: OpaquePointer?) -> String {
