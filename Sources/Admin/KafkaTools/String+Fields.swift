@@ -1,10 +1,8 @@
+internal import Base
+
 /// The few operations on text that the arguments and tables of Kafka's tools need.
 extension String {
-    var trimmed: String {
-        var rest = drop(while: \.isWhitespace)
-        while rest.last?.isWhitespace == true { rest.removeLast() }
-        return String(rest)
-    }
+    var trimmed: String { trimmingWhitespace(self) }
 
     /// The parts between separators, including empty ones.
     func fields(_ separator: Character) -> [String] {

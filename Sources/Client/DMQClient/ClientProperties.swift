@@ -1,3 +1,4 @@
+internal import Base
 internal import NodeLinks
 public import Security
 public import SystemIO
@@ -95,10 +96,7 @@ public struct ClientProperties: Sendable {
 
     /// Without the spaces around it, which Java's clients ignore too.
     private func word(_ name: String) -> String? {
-        guard let text = text(name), let last = text.lastIndex(where: { !$0.isWhitespace }) else {
-            return nil
-        }
-        return String(text[...last].drop(while: \.isWhitespace))
+        text(name).map(trimmingWhitespace).flatMap { $0.isEmpty ? nil : $0 }
     }
 
     /// The properties for TLS and SASL, for a broker that is to connect with them.

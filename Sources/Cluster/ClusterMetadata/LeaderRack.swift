@@ -1,3 +1,5 @@
+internal import Base
+
 /// The rack that a topic prefers for its leaders.
 ///
 /// The preferred leader of a partition is its first replica, with or without a rack. The controller puts a
@@ -9,10 +11,8 @@ public struct LeaderRack: Hashable, Sendable {
 
     /// Nil for a value that is missing or blank.
     init?(stored: String?) {
-        var bytes = Array((stored ?? "").utf8.drop { $0 <= 0x20 })
-        while let last = bytes.last, last <= 0x20 { bytes.removeLast() }
-        if bytes.isEmpty { return nil }
-        name = String(decoding: bytes, as: UTF8.self)
+        name = trimmingAsInJava(stored ?? "")
+        if name.isEmpty { return nil }
     }
 
     /// Nil if a topic with these settings prefers no rack.

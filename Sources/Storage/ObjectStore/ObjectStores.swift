@@ -128,9 +128,3 @@ extension String {
     /// Whether it is printable ASCII, which cannot end a header.
     var fitsHeader: Bool { utf8.allSatisfy { (0x20..<0x7F).contains($0) } }
 }
-
-extension StringProtocol {
-    var withoutOuterSpace: String {
-        String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
-    }
-}

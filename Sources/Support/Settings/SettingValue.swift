@@ -1,3 +1,5 @@
+internal import Base
+
 /// A Swift type that a setting's value may have. Values are written as in Kafka's property files.
 public protocol SettingValue: Sendable, Equatable {
     static var settingType: SettingType { get }
@@ -153,9 +155,7 @@ func listParts(_ text: String) -> [String] {
 /// Returns `text` without leading and trailing white space.
 func trimmed(_ text: String) -> String {
     guard let first = text.first, let last = text.last, isSpace(first) || isSpace(last) else { return text }
-    let tail = text.drop(while: isSpace)
-    guard let end = tail.lastIndex(where: { !isSpace($0) }) else { return "" }
-    return String(tail[...end])
+    return String(trimmingEnds(of: text, where: isSpace))
 }
 
 private func isSpace(_ character: Character) -> Bool {

@@ -1,3 +1,5 @@
+internal import Base
+
 /// What a token must say to be accepted, from Kafka's settings `sasl.oauthbearer.*`.
 public struct TokenRules: Hashable, Sendable {
     /// `expected.audience`: one of these must be in `aud`. Empty: tokens must have no audience; nil: any.
@@ -45,7 +47,8 @@ public struct TokenRules: Hashable, Sendable {
                     throw TokenError("the token is for another audience")
                 }
             }
-            guard let name = token.claims[subjectClaim]?.text?.trimmingSpace, !name.isEmpty else {
+            // Kafka trims the name too.
+            guard let name = token.claims[subjectClaim]?.text.map(trimmingAsInJava), !name.isEmpty else {
                 throw TokenError("the token names no user (\(subjectClaim))")
             }
             // A token that has just expired is valid as long as the clocks may differ.
@@ -61,14 +64,5 @@ public struct TokenRules: Hashable, Sendable {
             throw TokenRefusal("the token lacks a scope", scopes: requiredScopes)
         }
         return identity
-    }
-}
-
-extension String {
-    /// Kafka takes white space around names off as well.
-    fileprivate var trimmingSpace: String {
-        let scalars = unicodeScalars.drop { $0.value <= 0x20 }
-        let end = scalars.lastIndex { $0.value > 0x20 }
-        return end.map { String(scalars[...$0]) } ?? ""
     }
 }

@@ -1,3 +1,4 @@
+internal import Base
 internal import Settings
 internal import SystemIO
 internal import TextFormats
@@ -50,13 +51,13 @@ struct CredentialLoader {
     static func section(_ name: String, of file: String) -> [String: String] {
         var values: [String: String] = [:]
         var isInside = false
-        for line in file.split(whereSeparator: \.isNewline).map(\.withoutOuterSpace) {
+        for line in file.split(whereSeparator: \.isNewline).map(trimmingWhitespace) {
             if line.hasPrefix("[") {
-                let title = line.dropFirst().prefix { $0 != "]" }.withoutOuterSpace
+                let title = trimmingWhitespace(line.dropFirst().prefix { $0 != "]" })
                 isInside = title == name || title == "profile \(name)"
             } else if isInside, let sign = line.firstIndex(of: "=") {
-                values[line[..<sign].withoutOuterSpace.lowercased()] =
-                    line[sign...].dropFirst().withoutOuterSpace
+                values[trimmingWhitespace(line[..<sign]).lowercased()] =
+                    trimmingWhitespace(line[sign...].dropFirst())
             }
         }
         return values
@@ -118,6 +119,6 @@ struct CredentialLoader {
     }
 
     private static func text(_ bytes: [UInt8]) -> String {
-        String(decoding: TextEncoding.utf8(bytes), as: UTF8.self).withoutOuterSpace
+        trimmingWhitespace(String(decoding: TextEncoding.utf8(bytes), as: UTF8.self))
     }
 }

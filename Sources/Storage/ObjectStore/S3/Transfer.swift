@@ -119,7 +119,7 @@ final class Transfer: WebStream {
             status = line.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
             headers = [:]
         } else if let colon = line.firstIndex(of: ":"), headers.count < Self.maximumHeaderCount {
-            headers[line[..<colon].lowercased()] = line[colon...].dropFirst().withoutOuterSpace
+            headers[line[..<colon].lowercased()] = trimmingWhitespace(line[colon...].dropFirst())
         }
     }
 

@@ -1,6 +1,8 @@
 // The metadata may hold values that dmq would refuse: Kafka accepts more spellings, and a later release may
 // know more values.
 
+internal import Base
+
 extension SettingDescriptor {
     /// For each setting by which data is deleted, the value that deletes nothing.
     private static let keepingTexts: [String: String] = {
@@ -29,11 +31,11 @@ extension SettingDescriptor {
     /// Converts a stored value to one that passes `check` and means the same; nil if it is unreadable.
     public func text(fromStored stored: String) -> String? {
         if (try? check(stored)) != nil { return trimmed(stored) }
-        var text = Self.trimmedAsInJava(stored)
+        var text = trimmingAsInJava(stored)
         switch type {
         case .list:
             var seen: Set<String> = []
-            var parts = listParts(text).map(Self.trimmedAsInJava).filter { seen.insert($0).inserted }
+            var parts = listParts(text).map(trimmingAsInJava).filter { seen.insert($0).inserted }
             if parts.count > 1, parts.last == "", SubstituteValues.listsWithSpareCommas.contains(name) {
                 parts.removeLast()
             }
@@ -49,13 +51,6 @@ extension SettingDescriptor {
         case .boolean, .string, .password: break
         }
         return (try? check(text)) == nil ? nil : text
-    }
-
-    /// Java removes all control characters at the ends of a value, not only white space.
-    private static func trimmedAsInJava(_ text: String) -> String {
-        var bytes = Array(text.utf8.drop { $0 <= 0x20 })
-        while let last = bytes.last, last <= 0x20 { bytes.removeLast() }
-        return String(decoding: bytes, as: UTF8.self)
     }
 }
 
