@@ -5,12 +5,14 @@ internal import Base
 /// Bytes are counted when they have been sent or received, so an answer may exceed the rate. The next one
 /// then waits until the excess is paid off. What was not used in the last second may be used in the next one.
 public final class ReplicationThrottle: Sendable {
-    fileprivate struct State {
+    private struct State {
         /// Bytes per second; nil: without limit.
         var rate: Int64?
-        /// What was sent beyond the rate; below zero: what may still be sent at once.
-        var excess = 0.0
-        var time = Duration.zero
+        var bucket = LeakyBucket(creditSeconds: 1)
+
+        mutating func advance(to now: Duration) {
+            bucket.drain(until: now, bytesPerSecond: Double(rate ?? 0))
+        }
     }
 
     private let state = Locked(State())
@@ -31,7 +33,7 @@ public final class ReplicationThrottle: Sendable {
             let new = rate == .max ? nil : rate
             if new == $0.rate { return }
             $0.rate = new
-            $0.excess = 0
+            $0.bucket.excess = 0
         }
     }
 
@@ -41,7 +43,7 @@ public final class ReplicationThrottle: Sendable {
         state.withLock {
             $0.advance(to: now)
             $0.rate = rate.map { max($0, 1) }
-            if rate == nil { $0.excess = 0 }
+            if rate == nil { $0.bucket.excess = 0 }
         }
     }
 
@@ -51,7 +53,7 @@ public final class ReplicationThrottle: Sendable {
         state.withLock {
             guard $0.rate != nil else { return }
             $0.advance(to: now)
-            $0.excess += Double(byteCount)
+            $0.bucket.excess += Double(byteCount)
         }
     }
 
@@ -60,19 +62,11 @@ public final class ReplicationThrottle: Sendable {
         state.withLock {
             guard let rate = $0.rate else { return nil }
             $0.advance(to: now)
-            if $0.excess < 1 { return nil }
-            let seconds = $0.excess / Double(rate)
+            if $0.bucket.excess < 1 { return nil }
+            let seconds = $0.bucket.excess / Double(rate)
             if seconds >= 1 { return Self.longestPause }
             return max(.seconds(seconds), Self.shortestPause)
         }
-    }
-}
-
-extension ReplicationThrottle.State {
-    fileprivate mutating func advance(to now: Duration) {
-        let rate = Double(rate ?? 0)
-        if now > time { excess = max(excess - rate * ((now - time) / .seconds(1)), -rate) }
-        time = max(time, now)
     }
 }
 

@@ -7,8 +7,7 @@ public import Base
 /// interval the rate is exceeded by at most the bytes of one call.
 public final class DiskThrottle: Sendable {
     private struct State: Sendable {
-        /// The earliest time at which the next read or write may start, in monotonic nanoseconds.
-        var paidNanoseconds: UInt64 = 0
+        var bucket = LeakyBucket(creditSeconds: 0)
         var bytesPerSecond: Double?
     }
 
@@ -17,8 +16,8 @@ public final class DiskThrottle: Sendable {
     private let state: Locked<State>
     /// The longest single wait, in nanoseconds, so that a waiting thread notices a change of the rate.
     private static let longestWait: UInt64 = 1_000_000_000
-    /// The longest delay that one call of `admit` can cause, however low the rate: one hour, in nanoseconds.
-    private static let highestCost = 3.6e12
+    /// The longest delay that one call of `admit` can cause, however low the rate.
+    private static let longestDelaySeconds = 3600.0
 
     /// - Parameters:
     ///   - bytesPerSecond: read and written together; nil: without limit.
@@ -44,7 +43,7 @@ public final class DiskThrottle: Sendable {
         state.withLock { state in
             guard state.bytesPerSecond != bytesPerSecond else { return }
             state.bytesPerSecond = bytesPerSecond
-            state.paidNanoseconds = 0
+            state.bucket.excess = 0
         }
     }
 
@@ -53,10 +52,11 @@ public final class DiskThrottle: Sendable {
         while !isCancelled() {
             let now = timeSource.monotonicNanoseconds()
             let left: UInt64 = state.withLock { state in
-                guard let bytesPerSecond = state.bytesPerSecond else { return 0 }
-                if state.paidNanoseconds > now { return state.paidNanoseconds - now }
-                let cost = min(Double(byteCount) / bytesPerSecond * 1e9, Self.highestCost)
-                state.paidNanoseconds = now + UInt64(cost)
+                guard let rate = state.bytesPerSecond, rate.isFinite else { return 0 }
+                state.bucket.drain(until: .nanoseconds(now), bytesPerSecond: rate)
+                let nanoseconds = state.bucket.excess / rate * 1e9
+                if nanoseconds >= 1 { return UInt64(nanoseconds) }
+                state.bucket.excess = min(Double(byteCount), rate * Self.longestDelaySeconds)
                 return 0
             }
             if left == 0 { return }
