@@ -30,13 +30,11 @@ enum TrafficHandler {
         let (table, names) = (RackTrafficTable(adding: lanes.map(\.table)), core.racks.names)
         // Every lane must report the same start, or clients would take it for a restart.
         let first = context.broker.siblings.first.core.metrics
-        let bucket =
-            core.settings[BrokerSettings.replicaBucketURL] ?? core.settings[BrokerSettings.remoteStorageURL]
         var response = DescribeTrafficResponse(
             rack: core.racks.own, startTimeMilliseconds: first.startTime,
             elapsedMilliseconds: core.lane.now.subtractingSaturated(first.startMoment).millisecondsRoundedUp,
             hasRackReads: core.racks.selector == .rackAware, hasClientRacks: !core.racks.table.racks.isEmpty,
-            hasReplicaBucket: bucket != nil, totals: describe(table.total, names))
+            hasReplicaBucket: core.settings.replicaBucket != nil, totals: describe(table.total, names))
         let topics = request.includeTopics ? context.broker.siblings.topicNumbers.names : []
         for case (let name?, let traffic) in zip(topics, table.topics) where name != TopicNumbers.nameOfOthers
         {

@@ -3,6 +3,13 @@ extension SettingValues {
     public var hasTieredStorage: Bool {
         self[BrokerSettings.remoteStorageURL] != nil && self[BrokerSettings.remoteSystemEnable] != false
     }
+
+    /// The bucket through which a broker can replicate: its own, or else that of tiered storage.
+    public var replicaBucket: (url: String, isShared: Bool)? {
+        if let url = self[BrokerSettings.replicaBucketURL], !url.isEmpty { return (url, false) }
+        if let url = self[BrokerSettings.remoteStorageURL], !url.isEmpty { return (url, true) }
+        return nil
+    }
 }
 
 extension TopicSettingValues {

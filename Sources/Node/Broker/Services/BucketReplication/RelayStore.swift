@@ -30,18 +30,16 @@ final class RelayStore: ServiceThreads {
 
     /// Nil if the node has no bucket.
     static func open(_ configuration: BrokerConfiguration) throws(BrokerStartError) -> RelayStore? {
-        guard configuration.roles.contains(.broker) else { return nil }
         let settings = configuration.settings
+        guard configuration.roles.contains(.broker), let bucket = settings.replicaBucket else { return nil }
         // A request takes up to 1 MiB of buffers. 64 threads move 1 GB/s if each request takes 250 ms.
         let count = min(max(configuration.memory.downloadByteCount >> 21, 4), 64)
-        guard let url = settings[BrokerSettings.replicaBucketURL], !url.isEmpty else {
-            // Tiered storage reports mistakes in its own URL.
-            return (try? ObjectStores.open(settings)).map { RelayStore($0, threadCount: count) }
-        }
         do {
-            let store = try ObjectStores.open(url, settings, outlastsThrottling: false)
+            let store = try ObjectStores.open(bucket.url, settings, outlastsThrottling: false)
             return RelayStore(store, threadCount: count)
         } catch {
+            // Tiered storage reports mistakes in its own URL.
+            if bucket.isShared { return nil }
             throw .objectStore("\(BrokerSettings.replicaBucketURL.name): \(error)")
         }
     }
