@@ -181,17 +181,14 @@ enum TopicEndpoints {
     private static func settings(
         _ name: String, _ call: Call
     ) throws(RequestRefusal) -> [(name: String, value: String)] {
-        let resource = DescribeConfigsRequest.DescribeConfigsResource(
-            resourceType: topicResource, resourceName: name, configurationKeys: nil)
-        let response = try call.ask(DescribeConfigsRequest(resources: [resource]), version: 4)
+        let response = try call.ask(DescribeConfigsRequest(topics: [name]), version: 4)
         guard let result = response.results.first else { return [] }
         try RequestRefusal.check(result.errorCode, result.errorMessage, subject: "topic \(name)")
         return result.configs.filter { $0.configSource == setOnTopic }
             .map { ($0.name, $0.value ?? "") }.sorted { $0.name < $1.name }
     }
 
-    /// How DescribeConfigs numbers what it describes, and where a value comes from.
-    private static let topicResource: Int8 = 2
+    /// How DescribeConfigs says that a value is set on the topic.
     private static let setOnTopic: Int8 = 1
 
     // MARK: Changing

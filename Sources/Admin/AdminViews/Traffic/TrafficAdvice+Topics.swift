@@ -29,7 +29,6 @@ extension TrafficAdvice {
 
     private static let leaderRackName = "dmq.leader.rack"
     private static let bucketName = "dmq.replica.bucket.enable"
-    private static let topicResourceType: Int8 = 2
     /// Each further topic has less than 1 % of the traffic between racks.
     private static let advisedTopicCount = 100
     /// Leaders in one rack load its brokers more, which is worth it if most of their clients are there.
@@ -45,12 +44,7 @@ extension TrafficAdvice {
     }
 
     static func settingsRequest(for topics: [ClusterTraffic.Topic]) -> DescribeConfigsRequest {
-        let resources = advised(topics).map {
-            DescribeConfigsRequest.DescribeConfigsResource(
-                resourceType: topicResourceType, resourceName: $0.name,
-                configurationKeys: [leaderRackName, bucketName])
-        }
-        return DescribeConfigsRequest(resources: resources)
+        DescribeConfigsRequest(topics: advised(topics).map(\.name), keys: [leaderRackName, bucketName])
     }
 
     static func configure(

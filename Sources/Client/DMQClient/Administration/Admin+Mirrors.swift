@@ -17,9 +17,7 @@ extension Admin {
 
     /// The ID of a cluster whose mirror copies a topic of this one; nil if no running broker knows of any.
     package func cluster(copying topic: String) async throws(ClientError) -> String? {
-        var request = DescribeConfigsRequest(resources: [
-            .init(resourceType: ConfigResource.topic(topic).kind, resourceName: topic, configurationKeys: nil)
-        ])
+        var request = DescribeConfigsRequest(topics: [topic])
         request.unknownTaggedFields = [CopyingClusterQuestionField.make()]
         for broker in try await describeCluster().brokers where !broker.isFenced {
             let found: String? = try await ask(request, to: .node(broker.id)) { response, _ in

@@ -15,14 +15,9 @@ extension Admin {
         let (setting, topicsPerRequest) = ("dmq.leader.rack", 500)
         var racks: [String: String] = [:]
         for start in stride(from: 0, to: topics.count, by: topicsPerRequest) {
-            let resources = topics[start...].prefix(topicsPerRequest).map { name in
-                DescribeConfigsRequest.DescribeConfigsResource(
-                    resourceType: ConfigResource.topic(name).kind, resourceName: name,
-                    configurationKeys: [setting])
-            }
-            let response = try await ask(DescribeConfigsRequest(resources: resources), to: .any) {
-                response, _ in response
-            }
+            let request = DescribeConfigsRequest(
+                topics: topics[start...].prefix(topicsPerRequest), keys: [setting])
+            let response = try await ask(request, to: .any) { response, _ in response }
             for result in response.results {
                 let rack = result.configs.first { $0.name == setting }?.value ?? ""
                 if !rack.isEmpty { racks[result.resourceName] = rack }
