@@ -249,6 +249,73 @@ struct PurgedTombstoneTests {
         #expect(try three.keys() == ["kept"])
     }
 
+    private var purgedPath: String {
+        get throws { LogLayout.path(try one.log.path, LogLayout.purgedOffsetFile) }
+    }
+
+    /// Scrubs the leader's small files, and returns the number of damaged ones.
+    private func scrub() throws -> Int {
+        StateFileCheck.start(of: try one.log) {}
+        one.fixture.settle()
+        return try one.log.directory.ledger.totals.foundCount
+    }
+
+    @Test("a purged end offset that damage has raised is not believed after a crash, and is repaired")
+    func raisedOffset() throws {
+        try eraseAndPurge()
+        try three.fetch(from: one)
+        for _ in 0..<5 { try one.put("other") }
+        try one.fixture.manager.logs.checkpoint()
+        let stored = try #require(one.fixture.disk.writtenBytes(try purgedPath))
+        one.fixture.disk.overwrite(try purgedPath, with: [UInt8(ascii: "9")] + stored.dropFirst())
+        try one.restart()
+        try #require(try three.log.logEndOffset < Offset(9))
+        let copyCount = three.copyCount
+        try three.fetch(from: one)
+        #expect(three.copyCount == copyCount)
+        #expect(try scrub() == 1)
+        #expect(
+            try one.fixture.disk.writtenBytes(purgedPath) == PurgedOffsetFile.encode(one.log.purgedEndOffset))
+    }
+
+    @Test("a purged end offset of format version 5 is read, and gets its checksum without a report of damage")
+    func offsetWithoutChecksum() throws {
+        try eraseAndPurge()
+        one.fixture.disk.overwrite(try purgedPath, with: Array("3\n".utf8))
+        try one.restart()
+        #expect(try one.log.purgedEndOffset == Offset(3))
+        #expect(try scrub() == 0)
+        #expect(one.fixture.disk.writtenBytes(try purgedPath) == Array("3 crc32c=1909385492\n".utf8))
+    }
+
+    /// This is also how release 0.5.0 gets the offset when the file has a checksum.
+    @Test("after an orderly stop the inventory replaces a purged end offset that cannot be parsed")
+    func offsetFromInventory() throws {
+        try eraseAndPurge()
+        let path = try purgedPath
+        one.fixture.manager.logs.close()
+        one.fixture.store.markCleanShutdown(brokerEpoch: one.brokerEpoch)
+        one.fixture.disk.overwrite(path, with: Array("3 unknown\n".utf8))
+        try one.restart()
+        #expect(try one.log.purgedEndOffset == Offset(3))
+    }
+
+    @Test("no changed bit and no cut leaves a valid purged end offset", arguments: [0, 4711, Int64.max])
+    func damagedOffset(number: Int64) {
+        let bytes = PurgedOffsetFile.encode(Offset(number))
+        #expect(PurgedOffsetFile.parse(bytes) == number)
+        // Earlier releases use this parser, and must not find another number.
+        #expect(NumberFile.parse(bytes) == nil)
+        for position in bytes.indices {
+            #expect(PurgedOffsetFile.parse(Array(bytes[..<position])) == nil)
+            for bit in 0..<8 {
+                var changed = bytes
+                changed[position] ^= 1 << bit
+                #expect(PurgedOffsetFile.parse(changed) == nil)
+            }
+        }
+    }
+
     @Test("after an unclean election of an unfinished copy, new offsets do not count as purged")
     func uncleanElection() throws {
         try eraseAndPurge()

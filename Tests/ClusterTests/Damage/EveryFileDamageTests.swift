@@ -46,25 +46,14 @@ struct EveryFileDamageTests {
         let file: StoredFile
         let disk: SimulatedDisk
         let bytes: [UInt8]?
-        let formerBytes: [UInt8]?
         let damage: FileDamage
         let label: String
 
         init?(_ file: StoredFile, on id: Int32, _ damage: FileDamage, _ cluster: ScriptedCluster) {
             disk = cluster.simulation.machine(id).disk
-            formerBytes = disk.writtenBytes(file.path)
             guard let label = cluster.damage(file, on: id, damage) else { return nil }
             (self.file, self.damage, self.label) = (file, damage, label)
             bytes = disk.writtenBytes(file.path)
-        }
-
-        /// After a crash that looks like a purge since the last checkpoint, and has to be believed.
-        var raisesPurgedOffset: Bool {
-            let numbers = [formerBytes, bytes].compactMap { bytes -> Int? in
-                guard let bytes, bytes.last == UInt8(ascii: "\n") else { return nil }
-                return Int(String(decoding: bytes.dropLast(), as: UTF8.self))
-            }
-            return file.kind == .purgedOffset && numbers.count == 2 && numbers[0] < numbers[1]
         }
 
         var remains: Bool {
@@ -156,7 +145,7 @@ struct EveryFileDamageTests {
                     cluster.problems.append("\(partition) has nothing to damage for \(target)")
                     continue
                 }
-                if state != .crashed || !made.raisesPurgedOffset { damaged.append(made) }
+                damaged.append(made)
                 reader.labels[partition] = made.label
             }
             try cluster.startAll()
