@@ -13,7 +13,8 @@ struct RequestCostTests {
         ]
 
         /// Runs the benchmark, and checks its allocations.
-        private func costs(_ options: [String] = []) throws -> [NSDictionary] {
+        /// - Parameter tailAllowance: further allocations for each small append to a partition.
+        private func costs(_ options: [String] = [], tailAllowance: Double = 0) throws -> [NSDictionary] {
             let run = try Programs.run(
                 Programs.built("dmq-bench"), ["broker", "requests", "--smoke", "--json"] + options)
             #expect(run.status == 0, "\(run.errors)")
@@ -25,7 +26,11 @@ struct RequestCostTests {
                 if isStored && options.contains("synced") { continue }
                 // Six large batches fill a buffer, and the next buffer has an object. The rest is for timers.
                 let fillsBuffer = cost["batch"] as? String != "1 record" && cost["partitions"] as? Int == 6
-                #expect(try #require(cost["allocations"] as? Double) <= (fillsBuffer ? 1.5 : 0.5), "\(cost)")
+                var limit = fillsBuffer ? 1.5 : 0.5
+                if cost["batch"] as? String == "1 record" && cost["request"] as? String != "fetch" {
+                    limit += tailAllowance * Double(try #require(cost["partitions"] as? Int))
+                }
+                #expect(try #require(cost["allocations"] as? Double) <= limit, "\(cost)")
             }
             return costs
         }
@@ -42,9 +47,13 @@ struct RequestCostTests {
             }
         }
 
-        /// Tails take new buffers after each pause, so their count would depend on the machine's speed.
-        /// `AllocationTests` of the storage engine count them with a simulated clock.
-        @Test("nor do they allocate with syncs, and with partitions on other lanes")
+        /// A tail takes a new buffer when it grows and after each pause, so the count depends on the
+        /// machine's speed. One allocation for each request or each append still exceeds the limit.
+        @Test("with the defaults, syncs and tails, only the buffers of tails are allocated")
+        func defaults() throws { _ = try costs(["--durability", "synced"], tailAllowance: 0.25) }
+
+        /// Tails are off here, so that the limits need no allowance for them.
+        @Test("requests allocate nothing with syncs, and with partitions on other lanes")
         func syncedLanes() throws {
             _ = try costs([
                 "--durability", "synced", "--set", "dmq.lanes=2", "--set", "dmq.tail.memory.bytes=0",
