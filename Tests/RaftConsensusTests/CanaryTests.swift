@@ -1,5 +1,6 @@
 import Base
 @_spi(Canaries) import RaftConsensus
+import SimulationSeeds
 import Testing
 
 /// Rafts that are broken on purpose. A simulator that does not notice would not notice a mistake either.
@@ -26,26 +27,49 @@ import Testing
         }
     }
 
-    /// Whether one of the seeds shows that something is wrong.
-    private func isCaught(
-        in weather: RaftSimulation.Weather, _ make: (UInt64) -> RaftSimulation
-    ) -> Bool {
+    /// A part of the violation that ignoring the rule must cause.
+    private func symptom(_ rule: SafetyRule) -> String {
+        switch rule {
+        case .oneVotePerEpoch: "both lead epoch"
+        case .upToDateCandidate, .diskIdentity, .oneVoterChange: "without what was committed"
+        case .promiseBeforeMessage, .voteOfItsEpoch: "votes of"
+        case .fetchFromSyncedEnd, .countSyncedEnd, .syncedMeansThisRecord: "which is on"
+        case .commitOwnEpoch: "by leading"
+        case .divergenceCheck: "has another log"
+        case .answerOnce: "below the high watermark"
+        case .committedBeforeVoterChange: "changes voters"
+        case .votersFollowTheLog: "takes its log to end"
+        }
+    }
+
+    private func symptom(_ defect: ShellDefect) -> String {
+        switch defect {
+        case .promiseNotSynced: "votes of"
+        case .promiseOverwritten: "has promised"
+        case .logNotSynced: "which is on"
+        case .truncationForgotten: "has another log"
+        }
+    }
+
+    private func seeds(of weather: RaftSimulation.Weather) -> [UInt64] {
         let weathers = RaftSimulation.Weather.allCases
         let first = weathers.firstIndex(of: weather) ?? 0
-        return (0..<Self.seedCount).contains { make(UInt64(first + $0 * weathers.count)).run() != nil }
+        return (0..<Self.seedCount).map { UInt64(first + $0 * weathers.count) }
     }
 
     @Test("a node that ignores a rule of safety is caught", arguments: SafetyRule.allCases)
     func rules(_ rule: SafetyRule) {
-        #expect(
-            isCaught(in: weather(rule)) { RaftSimulation(seed: $0, ignoring: rule) },
-            "\(rule) is ignored, and nothing happens")
+        let miss = Seeds.miss(symptom(rule), in: seeds(of: weather(rule))) {
+            RaftSimulation(seed: $0, ignoring: rule).run()?.description
+        }
+        #expect(miss == nil)
     }
 
     @Test("a shell that does not do what it says is caught", arguments: ShellDefect.allCases)
     func shells(_ defect: ShellDefect) {
-        #expect(
-            isCaught(in: weather(defect)) { RaftSimulation(seed: $0, defect: defect) },
-            "\(defect), and nothing happens")
+        let miss = Seeds.miss(symptom(defect), in: seeds(of: weather(defect))) {
+            RaftSimulation(seed: $0, defect: defect).run()?.description
+        }
+        #expect(miss == nil)
     }
 }

@@ -94,9 +94,11 @@ struct SmallQuorum: Sendable, CustomStringConvertible {
     func broken() throws {
         let votes = ExploredQuorum.Budget(timeouts: 2, proposals: 1)
         let twice = try ExploredQuorum(voters: 2, budget: votes, ignoring: .oneVotePerEpoch)
-        #expect(Exploration(from: twice, limit: 20_000).violation != nil)
+        let twoLeaders = try #require(Exploration(from: twice, limit: 20_000).violation)
+        #expect(twoLeaders.description.contains("both lead epoch"))
         let removal = ExploredQuorum.Budget(timeouts: 2, proposals: 1, removals: 1)
         let unchecked = try ExploredQuorum(voters: 2, budget: removal, ignoring: .divergenceCheck)
-        #expect(Exploration(from: unchecked, limit: 20_000).violation != nil)
+        let otherLog = try #require(Exploration(from: unchecked, limit: 20_000).violation)
+        #expect(otherLog.description.contains(/commits \d+ at \d+, where \d+ was committed/))
     }
 }

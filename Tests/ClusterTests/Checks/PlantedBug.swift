@@ -17,6 +17,14 @@ enum PlantedBug: CaseIterable {
     /// Followers report records as synced that are only written.
     case claimsUnsynced
 
+    /// A part of the failure that the bug must cause.
+    var symptom: String {
+        switch self {
+        case .acknowledgesAlone, .takesMaximum, .shrinksAlone, .claimsUnsynced: "which may lead"
+        case .skipsTruncation: "committed was"
+        }
+    }
+
     /// Whether whole nodes get it by changed messages.
     var isInMessages: Bool { self == .skipsTruncation || self == .shrinksAlone || self == .claimsUnsynced }
 }

@@ -50,7 +50,9 @@ struct ClusterSimulationTests {
         for seed in 1...30 as ClosedRange<UInt64> {
             let simulation = try ClusterSimulation(seed: seed, faults: [.shortenLogs])
             simulation.planner.levels = .old
-            guard simulation.run(faultMilliseconds: 4000) != nil else { continue }
+            guard let failure = simulation.run(faultMilliseconds: 4000) else { continue }
+            // The new leader writes other records at the offsets of the lost ones.
+            #expect(failure.contains("committed was"), "seed \(seed)")
             let fixed = try ClusterSimulation(seed: seed, faults: [.shortenLogs])
             fixed.planner.levels = .defaults
             #expect(fixed.run(faultMilliseconds: 4000) == nil, "seed \(seed)")
@@ -135,12 +137,12 @@ struct ClusterSimulationTests {
     @Test("a planted bug is found", arguments: PlantedBug.allCases)
     func planted(_ bug: PlantedBug) throws {
         let faults: [ClusterFault] = [.kill, .losePower, .pause, .slowDisk, .bridge, .cutOneWay]
-        for seed in 1...60 as ClosedRange<UInt64> {
+        let miss = try Seeds.miss(bug.symptom, in: 1...60) { seed in
             let simulation = try ClusterSimulation(seed: seed, faults: faults, bug: bug)
             if bug == .shrinksAlone { plantShrinking(simulation) }
-            if simulation.run(faultMilliseconds: 2500) != nil { return }
+            return simulation.run(faultMilliseconds: 2500)
         }
-        Issue.record("\(bug) was not found")
+        #expect(miss == nil)
     }
 
     /// A leader applies a removal only when the metadata have it, so the false answer of `FrameTampering`

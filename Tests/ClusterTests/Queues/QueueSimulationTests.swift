@@ -106,14 +106,12 @@ struct QueueSimulationTests {
 
     @Test("a planted bug is found", arguments: PlantedQueueBug.allCases)
     func planted(_ bug: PlantedQueueBug) throws {
-        var failures: [String] = []
         // With most seeds, a dropped dead letter first shows as a record that is out of order.
-        for seed in 1...16 as ClosedRange<UInt64> {
+        let miss = try Seeds.miss(bug.rawValue, in: 1...16) { seed in
             let simulation = try ClusterSimulation(seed: seed, faults: [])
             _ = prepare(simulation, bug: bug)
-            failures.append(simulation.run(faultMilliseconds: 2000) ?? "nothing")
-            if failures.last?.contains(bug.rawValue) == true { return }
+            return simulation.run(faultMilliseconds: 2000)
         }
-        Issue.record("\(bug) was not found, but \(failures)")
+        #expect(miss == nil)
     }
 }

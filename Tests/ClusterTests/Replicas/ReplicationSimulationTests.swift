@@ -31,9 +31,9 @@ struct ReplicationSimulationTests {
 
     @Test("a planted bug is found", arguments: PlantedBug.allCases)
     func planted(_ bug: PlantedBug) throws {
-        for seed in 1...200 as ClosedRange<UInt64> {
-            if try ReplicationSimulation(seed: seed, bug: bug).run(faultMilliseconds: 1000) != nil { return }
+        let miss = try Seeds.miss(bug.symptom, in: 1...200) {
+            try ReplicationSimulation(seed: $0, bug: bug).run(faultMilliseconds: 1000)
         }
-        Issue.record("\(bug) was not found")
+        #expect(miss == nil)
     }
 }

@@ -27,14 +27,12 @@ struct StreamsSimulationTests {
 
     @Test("a planted bug is found", arguments: PlantedStreamsBug.allCases)
     func planted(_ bug: PlantedStreamsBug) throws {
-        var failures: [String] = []
-        for seed in 1...16 as ClosedRange<UInt64> {
+        let miss = try Seeds.miss(bug.rawValue, in: 1...16) { seed in
             let simulation = try ClusterSimulation(seed: seed, faults: [])
             simulation.settleMilliseconds = 5000
             _ = prepare(simulation, bug: bug)
-            failures.append(simulation.run(faultMilliseconds: 5000) ?? "nothing")
-            if failures.last?.contains(bug.rawValue) == true { return }
+            return simulation.run(faultMilliseconds: 5000)
         }
-        Issue.record("\(bug) was not found, but \(failures)")
+        #expect(miss == nil)
     }
 }
