@@ -14,23 +14,7 @@ final class FrameTampering {
 
     /// - Returns: what arrives of the bytes, whole frames only.
     func change(_ bytes: [UInt8], on connection: SimulatedConnection) -> [UInt8] {
-        if connection.hosts.contains(where: { $0 > 100 }) { return bytes }
-        connection.unfinished += bytes
-        var result: [UInt8] = []
-        let prefix = MessageWriter.lengthPrefixByteCount
-        while connection.unfinished.count >= prefix {
-            let length = connection.unfinished.prefix(prefix).reduce(0) { $0 << 8 | Int($1) }
-            guard connection.unfinished.count >= prefix + length else { break }
-            let frame = Array(connection.unfinished[prefix..<(prefix + length)])
-            do {
-                result +=
-                    try changed(frame, connection) ?? Array(connection.unfinished.prefix(prefix + length))
-            } catch {
-                simulation.fail("a request between nodes cannot be changed: \(error)")
-            }
-            connection.unfinished.removeFirst(prefix + length)
-        }
-        return result
+        connection.changeFrames(bytes, from: 0, simulation) { try changed($0, connection) }
     }
 
     /// - Returns: the new frame with its length, empty if nothing is to arrive; nil to leave it as it is.
@@ -89,5 +73,32 @@ final class FrameTampering {
                 })
         }
         return isSmaller ? AlterPartitionResponse(topics: topics) : nil
+    }
+}
+
+extension SimulatedConnection {
+    /// Splits what one node sends to another into frames. Connections of clients are left alone.
+    /// - Parameter change: returns the new frame with its length; nil to leave the frame as it is.
+    /// - Returns: what arrives of the bytes, whole frames only.
+    func changeFrames(
+        _ bytes: [UInt8], from side: Int, _ simulation: ClusterSimulation,
+        _ change: ([UInt8]) throws -> [UInt8]?
+    ) -> [UInt8] {
+        if hosts.contains(where: { $0 > 100 }) { return bytes }
+        unfinished[side] += bytes
+        var result: [UInt8] = []
+        let prefix = MessageWriter.lengthPrefixByteCount
+        while unfinished[side].count >= prefix {
+            let length = unfinished[side].prefix(prefix).reduce(0) { $0 << 8 | Int($1) }
+            guard unfinished[side].count >= prefix + length else { break }
+            let frame = Array(unfinished[side].prefix(prefix + length))
+            do {
+                result += try change(Array(frame.dropFirst(prefix))) ?? frame
+            } catch {
+                simulation.fail("a message between nodes cannot be changed: \(error)")
+            }
+            unfinished[side].removeFirst(frame.count)
+        }
+        return result
     }
 }

@@ -24,6 +24,8 @@ final class SimulatedNetwork {
     private var nextPort: UInt16 = 10_000
     /// Changes the bytes that a process sends on a connection that it has opened. For planted bugs.
     var tamper: ((SimulatedConnection, [UInt8]) -> [UInt8])?
+    /// Changes the bytes that a process sends on a connection that it has accepted.
+    var tamperWithAnswers: ((SimulatedConnection, [UInt8]) -> [UInt8])?
 
     /// A machine that is cut off tries again so often.
     private static let retryNanoseconds: UInt64 = 20_000_000
@@ -269,8 +271,8 @@ final class SimulatedConnection {
     /// On the way to each end.
     var underWay: [[Packet]] = [[], []]
     var isPumping = [false, false]
-    /// Of a frame whose end has not been sent yet, for `SimulatedNetwork.tamper`.
-    var unfinished: [UInt8] = []
+    /// The incomplete frame that each end has sent, for `changeFrames`.
+    var unfinished: [[UInt8]] = [[], []]
 
     init(from: Int32, _ own: SocketAddress, to: Int32, _ address: SocketAddress) {
         hosts = [from, to]
@@ -299,7 +301,9 @@ final class NetworkEnd: ChannelHandler {
         if let shared {
             network.noteDrained(shared.byteCount, of: connection.hosts[side])
             var bytes = [UInt8](copying: shared.bytes)
-            if side == 0, let tamper = network.tamper { bytes = tamper(connection, bytes) }
+            if let tamper = side == 0 ? network.tamper : network.tamperWithAnswers {
+                bytes = tamper(connection, bytes)
+            }
             if !bytes.isEmpty { network.send(.bytes(bytes), connection, to: 1 - side) }
         }
         network.receive(self)
