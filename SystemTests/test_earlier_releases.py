@@ -13,6 +13,8 @@ import pytest
 
 import stored_features
 import stored_schemas
+import stored_set_aside
+import stored_streams
 from harness import RELEASED, ROOT
 from scripts.ports import taking_turns
 
@@ -20,15 +22,15 @@ RELEASES = sorted(folder.name for folder in RELEASED.iterdir())
 FIRST_RELEASE = "ff5658d"
 # The first release had no replication, no backups and no public client.
 LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
-FEATURE_RELEASES = [
-    release for release in RELEASES if (RELEASED / release / stored_features.ARCHIVE).exists()
-]
-SCHEMA_RELEASES = [release for release in RELEASES if (RELEASED / release / stored_schemas.ARCHIVE).exists()]
 ENDS = ["clean", "killed"]
 # tools/test compares this file with the built module, through tools/client-interface.
 CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "1000000"}
+
+
+def releases_with(archive):
+    return [release for release in RELEASES if (RELEASED / release / archive).exists()]
 
 
 def new_folder(system, name):
@@ -68,16 +70,26 @@ def test_the_killed_cluster_of_a_release_opens_and_its_backup_is_restored_and_co
     run_cluster(system, "compare", RELEASED / release)
 
 
-@pytest.mark.parametrize("release", FEATURE_RELEASES)
+@pytest.mark.parametrize("release", releases_with(stored_features.ARCHIVE))
 @pytest.mark.seconds(10)
 def test_journals_queue_bucket_and_mirror_of_a_release_open_completely(system, release):
     with taking_turns(stored_features.SOURCE_PORT):
         stored_features.compare(system, RELEASED / release)
 
 
-@pytest.mark.parametrize("release", SCHEMA_RELEASES)
+@pytest.mark.parametrize("release", releases_with(stored_schemas.ARCHIVE))
 def test_schemas_their_backup_and_the_profile_of_a_release_open_completely(system, release):
     stored_schemas.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_set_aside.ARCHIVE))
+def test_records_that_a_release_has_set_aside_are_listed_and_restored(system, release):
+    stored_set_aside.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_streams.ARCHIVE))
+def test_the_streams_group_of_a_release_continues_with_its_members_tasks_and_offsets(system, release):
+    stored_streams.compare(system, RELEASED / release)
 
 
 def compare_client(interface, release):
@@ -178,7 +190,8 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     with taking_turns(stored_features.SOURCE_PORT):
         stored_features.record(system, release)
         stored_features.compare(system, release)
-    stored_schemas.record(system, release)
-    stored_schemas.compare(system, release)
+    for stored in (stored_schemas, stored_set_aside, stored_streams):
+        stored.record(system, release)
+        stored.compare(system, release)
     if name := os.environ.get("DMQ_RECORD_RELEASE"):
         shutil.copytree(release, RELEASED / name)
