@@ -23,7 +23,7 @@ import Testing
         let isFound = try (UInt64(1)...20).contains { seed in
             let simulation = TransactionSimulation(seed: seed, version: 0, isVerified: false)
             try simulation.run(until: 200_000)
-            return try !simulation.settle().isEmpty
+            return try simulation.settle().contains { $0.contains(" is torn: ") }
         }
         #expect(isFound)
     }
