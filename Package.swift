@@ -1,6 +1,7 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
+// This file is long because a manifest cannot be split.
 // Tests/TidyTests holds the table of allowed imports, and compares it with this file and with the sources.
 
 // Without MemberImportVisibility: which module of the C library a type like `timespec` is said to come from
@@ -44,26 +45,56 @@ func optional(_ name: String) -> Target.Dependency {
     .target(name: name, condition: traits[name].flatMap { .when(traits: [$0, allLibraries]) })
 }
 
+/// Modules that release builds do not optimize, because they handle no records and serve no requests.
+/// docs/decisions/0087-one-optimized-build.md has the rule and the measurements.
+let unoptimizedModules: Set = ["AdminCommands"]
+
+/// Without the second flag, another process would check all declarations and expand all macros again.
+let unoptimized: [SwiftSetting] = [
+    .unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
+]
+
 func library(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: common + conditions)
+    .target(
+        name: name, dependencies: dependencies,
+        swiftSettings: common + conditions + (unoptimizedModules.contains(name) ? unoptimized : []))
 }
 
+/// Release programs contain Swift's runtime. `--static-swift-stdlib` does the same, but cannot build tests,
+/// because Swift Testing has no static library. No test may depend on an executable: it would inherit these.
+let staticRuntime: [LinkerSetting] = [
+    // The three libraries are dependencies of the static FoundationEssentials.
+    .unsafeFlags(
+        ["-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections", "-lswiftSynchronization"],
+        .when(configuration: .release)),
+    // Swift exports all symbols of a static program, which keeps unused code and slows every start.
+    .unsafeFlags(["-Xlinker", "--no-export-dynamic"], .when(configuration: .release)),
+]
+
 func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, swiftSettings: common)
+    .executableTarget(
+        name: name, dependencies: dependencies, swiftSettings: common,
+        linkerSettings: name == "dmq-schema" ? [] : staticRuntime)
 }
 
 /// Suites that spend their time in their own simulators. The others test optimized modules in release builds
 /// too, but optimizing those suites themselves would take longer than running them.
 let optimizedSuites: Set = ["BalancingTests", "ClusterTests", "RaftConsensusTests", "SimulationTests"]
 
+/// Tests need no line tables, because their failures name lines anyway. SwiftPM indexes them in release
+/// builds too, and would index Foundation with them.
+let forTests: [SwiftSetting] =
+    strict + [
+        .unsafeFlags(
+            ["-Xfrontend", "-gnone", "-index-ignore-system-modules"], .when(configuration: .release))
+    ]
+
 func tests(
     _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [], resources: [Resource] = []
 ) -> Target {
     .testTarget(
         name: name, dependencies: dependencies, exclude: exclude, resources: resources,
-        swiftSettings: strict
-            + (optimizedSuites.contains(name)
-                ? [] : [.unsafeFlags(["-Onone"], .when(configuration: .release))]))
+        swiftSettings: forTests + (optimizedSuites.contains(name) ? [] : unoptimized))
 }
 
 let fuzzerDependencies: [Target.Dependency] = [
@@ -78,7 +109,7 @@ let fuzzerDependencies: [Target.Dependency] = [
 let fuzzers: Target =
     Context.environment["DMQ_FUZZ"] == nil
     ? .testTarget(
-        name: "FuzzTests", dependencies: fuzzerDependencies, exclude: ["LibFuzzer"], swiftSettings: strict)
+        name: "FuzzTests", dependencies: fuzzerDependencies, exclude: ["LibFuzzer"], swiftSettings: forTests)
     : .executableTarget(
         name: "dmq-fuzz", dependencies: fuzzerDependencies, path: "Tests/FuzzTests",
         exclude: ["FuzzHarnessTests.swift"], swiftSettings: strict)
@@ -196,16 +227,123 @@ let layers: [[Target]] = [
     layer(
         "Node",
         library(
+            "BrokerCore",
+            [
+                "Balancing", "Base", "ClusterMetadata", "ClusterRules", "Coordinators", "KafkaProtocol",
+                "LogStorage", "Names", "NodeLinks", "ObjectStore", "RaftController", "RecordFormat",
+                "RemoteLog", "Replication", "Security", "Settings", "SystemIO", "TextFormats", "Transport",
+                "WebClient",
+            ]),
+        library(
+            "BrokerCoordinators",
+            [
+                "Base", "BrokerCore", "ClusterMetadata", "Coordinators", "KafkaProtocol", "LogStorage",
+                "Names", "RaftController", "RecordFormat", "Replication", "Security", "Settings", "SystemIO",
+                "Transport",
+            ]),
+        library(
+            "BrokerHandlers",
+            [
+                "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "ClusterRules",
+                "KafkaProtocol", "LogStorage", "Mirror", "Names", "RaftController", "RecordFormat",
+                "RemoteLog", "Replication", "Security", "Settings", "SystemIO", "Transport",
+            ]),
+        library(
+            "BrokerMetrics",
+            [
+                "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "ClusterRules", "Coordinators",
+                "KafkaProtocol", "LogStorage", "Names", "RaftController", "RecordFormat", "Replication",
+                "Settings", "SystemIO", "Transport",
+            ]),
+        library(
             "Broker",
             [
-                "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
-                "ObjectStore", "RemoteLog",
-                "LogStorage", "Settings", "KafkaProtocol",
+                "Base", "BrokerAudit", "BrokerBalancer", "BrokerCoordinators", "BrokerCore", "BrokerHandlers",
+                "BrokerHistory", "BrokerIntegrity", "BrokerLeases", "BrokerMetrics", "BrokerMirrors",
+                "BrokerQueues", "BrokerRelay", "BrokerSchemas", "BrokerTelemetry", "BrokerTiering",
+                "ClusterMetadata", "ClusterRules", "KafkaProtocol", "LogStorage", "Names", "NodeLinks",
+                "RaftController", "RecordFormat", "Replication", "Security", "Settings", "SystemIO",
                 "Transport",
-                "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing", "Mirror", "Queues", "SchemaFormat", "Schemas",
             ]),
         library("EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"])),
+
+    // The features that a node hosts. None imports another, and only Broker imports them.
+    layer(
+        "Services",
+        library(
+            "BrokerAudit",
+            [
+                "Base", "BrokerCore", "ClusterMetadata", "KafkaProtocol", "Names", "RaftController",
+                "RecordFormat", "Settings", "Transport",
+            ]),
+        library(
+            "BrokerBalancer",
+            [
+                "Balancing", "Base", "BrokerCore", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
+                "LogStorage", "Names", "NodeLinks", "RaftController", "RecordFormat", "Replication",
+                "Security", "Settings", "SystemIO", "TextFormats", "Transport",
+            ]),
+        library(
+            "BrokerHistory",
+            [
+                "Base", "BrokerCoordinators", "BrokerCore", "BrokerMetrics", "ClusterRules", "Coordinators",
+                "KafkaProtocol", "LogStorage", "Names", "RecordFormat", "Replication", "Security", "SystemIO",
+                "Transport",
+            ]),
+        library(
+            "BrokerIntegrity",
+            [
+                "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
+                "LogStorage", "Mirror", "Names", "NodeLinks", "RaftController", "RecordFormat", "Replication",
+                "Security", "Settings", "SystemIO", "Transport",
+            ]),
+        library(
+            "BrokerLeases",
+            [
+                "Base", "BrokerCore", "ClusterMetadata", "KafkaProtocol", "Names", "NodeLinks",
+                "RaftController", "RecordFormat", "Security", "SystemIO", "Transport",
+            ]),
+        library(
+            "BrokerMirrors",
+            [
+                "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "ClusterRules", "Coordinators",
+                "KafkaProtocol", "LogStorage", "Mirror", "Names", "NodeLinks", "RaftController",
+                "RecordFormat", "Replication", "Security", "Settings", "SystemIO", "TextFormats", "Transport",
+            ]),
+        library(
+            "BrokerQueues",
+            [
+                "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "Coordinators",
+                "KafkaProtocol", "LogStorage", "Mirror", "Names", "NodeLinks", "Queues", "RaftController",
+                "RecordFormat", "RemoteLog", "Replication", "Security", "Settings", "SystemIO", "Transport",
+            ]),
+        library(
+            "BrokerRelay",
+            [
+                "Base", "BrokerCore", "ClusterMetadata", "LogStorage", "Names", "ObjectStore", "RecordFormat",
+                "Replication", "Settings", "SystemIO", "Transport",
+            ]),
+        library(
+            "BrokerSchemas",
+            [
+                "Base", "BrokerCore", "ClusterMetadata", "KafkaProtocol", "LogStorage", "Mirror", "Names",
+                "NodeLinks", "RaftController", "RecordFormat", "Replication", "SchemaFormat", "Schemas",
+                "Security", "Settings", "SystemIO", "Transport",
+            ]),
+        library(
+            "BrokerTelemetry",
+            [
+                "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "KafkaProtocol", "Names",
+                "OpenTelemetry", "RecordFormat", "Security", "Settings", "SystemIO", "Transport", "WebClient",
+            ]),
+        library(
+            "BrokerTiering",
+            [
+                "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "Coordinators",
+                "KafkaProtocol", "LogStorage", "Names", "NodeLinks", "ObjectStore", "Queues",
+                "RaftController", "RecordFormat", "RemoteLog", "Replication", "Security", "Settings",
+                "SystemIO", "Transport",
+            ])),
 
     // The Swift client.
     layer(
@@ -251,17 +389,30 @@ let layers: [[Target]] = [
                 "RecordFormat", "TextFormats",
             ]),
         library(
+            "CommandSupport",
+            [
+                "Base", "ClusterRules", "ClusterTools", "CommandLineKit", "DMQClient", "Names", "RecordForm",
+                "RecordFormat", "SchemaFormat", "Settings", "SystemIO", "TextFormats",
+            ]),
+        library(
+            "RecordCommands",
+            [
+                "AdminViews", "Base", "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient",
+                "KafkaProtocol", "Names", "RecordForm", "RecordFormat", "SchemaFormat", "Settings",
+                "SystemIO", "TextFormats",
+            ]),
+        library(
             "AdminCommands",
             [
                 "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
-                "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names",
-                "ObjectStore", "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security",
-                "Settings", "SystemIO", "TextFormats", "WebClient",
+                "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Mirror",
+                "Names", "ObjectStore", "RecordCommands", "RecordForm", "RecordFormat", "SchemaFormat",
+                "Schemas", "Security", "Settings", "SystemIO", "TextFormats", "WebClient",
             ]),
         library(
             "KafkaTools",
             [
-                "AdminCommands", "Base", "ClusterRules", "ClusterTools", "DMQClient", "KafkaProtocol",
+                "Base", "ClusterRules", "ClusterTools", "CommandSupport", "DMQClient", "KafkaProtocol",
                 "Names", "RecordFormat", "Security", "SystemIO", "TextFormats", "WebClient",
             ]),
         library(
@@ -272,31 +423,31 @@ let layers: [[Target]] = [
                 "Security", "Settings", "SystemIO", "TextFormats", "Transport",
             ])),
 
-    // The executables.
+    // The executables, each with a library that has its code.
     layer(
         "Programs",
-        executable(
-            "dmq",
+        executable("dmq", ["Base", "DMQProgram", "SystemIO"]),
+        library(
+            "DMQProgram",
             [
                 "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools",
-                "CommandLineKit", "DMQClient", "KafkaProtocol", "KafkaTools", "Names", "RecordFormat",
-                "Security", "Settings", "SystemIO", "TextFormats", "Transport",
+                "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "KafkaTools", "Names",
+                "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats", "Transport",
             ]),
-        executable(
-            "dmq-bench",
+        executable("dmq-bench", ["BenchProgram", "CBaseline"]),
+        library(
+            "BenchProgram",
             [
-                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
-                "Security", "KafkaProtocol",
-                "ClusterMetadata",
-                "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
-                "ObjectStore", "RemoteLog", "Coordinators",
+                "Balancing", "Base", "CAllocationCounter", "CBaseline", "ClusterMetadata", "CommandLineKit",
+                "Coordinators", "DMQClient", "KafkaProtocol", "LogStorage", "Names", "ObjectStore",
+                "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO", "TextFormats",
             ]),
-        executable(
-            "dmq-dump-log",
+        executable("dmq-dump-log", ["DumpLogProgram", "SystemIO"]),
+        library(
+            "DumpLogProgram",
             [
-                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
-                "KafkaProtocol", "ClusterMetadata",
-                "ObjectStore", "RemoteLog",
+                "Base", "ClusterMetadata", "CommandLineKit", "KafkaProtocol", "LogStorage", "Names",
+                "ObjectStore", "RecordFormat", "RemoteLog", "SystemIO", "TextFormats",
             ]),
         executable("dmq-schema", ["ProtocolSchema"])),
 ]
@@ -321,7 +472,7 @@ let package = Package(
         .target(
             name: "SimulationKit", dependencies: ["Base", "SystemIO", "RecordFormat"],
             path: "Tests/SimulationKit",
-            swiftSettings: strict),
+            swiftSettings: strict + linesOnly),
         .target(name: "SimulationSeeds", path: "Tests/SimulationSeeds", swiftSettings: strict),
         tests("BaseTests", ["Base", "CommandLineKit", "TextFormats", "Names"]),
         tests(
@@ -381,8 +532,9 @@ let package = Package(
             [
                 "Base", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
                 "Transport", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators",
-                "Security", "Broker", "SimulationKit",
-                "CAllocationCounter", "ProtocolSchema", "ClusterRules",
+                "Security", "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema", "ClusterRules",
+                "BrokerCoordinators", "BrokerCore", "BrokerHandlers", "BrokerIntegrity", "BrokerMetrics",
+                "BrokerMirrors", "BrokerQueues", "BrokerTelemetry", "BrokerTiering", "BrokerBalancer",
             ]),
         tests(
             "DMQClientTests",
@@ -394,17 +546,17 @@ let package = Package(
             "AdminHTTPTests",
             [
                 "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker",
-                "AdminHTTP", "AdminViews", "KafkaProtocol",
+                "AdminHTTP", "AdminViews", "KafkaProtocol", "BrokerCore",
             ]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
-                "ObjectStore", "RemoteLog",
-                "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-                "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules", "Queues",
-                "TextFormats",
+                "ObjectStore", "RemoteLog", "Security", "NodeLinks", "ClusterMetadata", "Replication",
+                "RaftController", "Broker", "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror",
+                "ClusterRules", "Queues", "TextFormats", "BrokerBalancer", "BrokerCore", "BrokerIntegrity",
+                "BrokerQueues", "BrokerRelay", "BrokerTiering",
             ]),
         tests(
             "SimulationTests",
@@ -416,8 +568,8 @@ let package = Package(
             "CommandTests",
             [
                 "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
-                "LogStorage", "Settings", "dmq",
-                "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools", "AdminCommands",
+                "LogStorage", "Settings", "DMQClient", "ClusterTools", "AdminCommands", "CommandSupport",
+                "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram",
             ]),
         .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),
     ],
@@ -442,7 +594,7 @@ func closure(of names: [String], in targets: [Target]) -> Set<String> {
     return found
 }
 
-// SwiftPM builds every target for a run of any test. tools/test names the targets that it needs.
+// SwiftPM builds every target for a run of any test. tools/build and tools/test name those that they need.
 if let names = Context.environment["DMQ_TARGETS"] {
     let needed = closure(of: names.split(separator: " ").map(String.init), in: package.targets)
     package.targets.removeAll { !needed.contains($0.name) }

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("The history of a broker")
 struct HistoryTests {

@@ -4,6 +4,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 extension APITable {
     /// The APIs of a node that runs all of its services.

@@ -8,6 +8,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 extension TestNode {
     /// The settings of a node with access control lists.

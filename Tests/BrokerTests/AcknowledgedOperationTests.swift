@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What a response acknowledges survives a power loss from that moment on.
 struct AcknowledgedOperationTests {

@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// An operation that changes something, and what must be true of it after the next start.
 struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {

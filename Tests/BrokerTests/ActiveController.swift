@@ -3,6 +3,7 @@ import RaftController
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The active controller of brokers 1 and 2, on a lane without a node. Broker 2 is at a port of this machine.
 final class ActiveController {

@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Topics and their settings, as clients change and see them.
 struct AdminTests {

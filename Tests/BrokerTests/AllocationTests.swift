@@ -7,6 +7,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What requests cost a lane in heap allocations when everything has reached its size: each has a bound, so
 /// that what is saved once stays saved.

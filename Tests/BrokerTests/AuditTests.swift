@@ -7,6 +7,10 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerHandlers
+@testable import BrokerIntegrity
+@testable import BrokerMirrors
 
 @Suite struct AuditTests {
     /// APIs with which no administrator changes anything. A new API is audited, or needs a place here.
@@ -39,8 +43,8 @@ import Testing
         .electLeaders: "ElectionHandler", .addRaftVoter: "VoterHandlers", .removeRaftVoter: "VoterHandlers",
         .createDelegationToken: "DelegationTokenHandlers", .renewDelegationToken: "DelegationTokenHandlers",
         .expireDelegationToken: "DelegationTokenHandlers",
-        .manageMirror: "../Services/Mirrors/MirrorHandlers",
-        .setAside: "../Services/Integrity/SetAsideHandler",
+        .manageMirror: "../../Services/BrokerMirrors/MirrorHandlers",
+        .setAside: "../../Services/BrokerIntegrity/SetAsideHandler",
     ]
 
     private struct Sending: RequestVisitor {
@@ -159,7 +163,7 @@ import Testing
     private func handler(_ name: String) throws -> String {
         let root = URL(fileURLWithPath: #filePath + "/../../..").standardized
         return try String(
-            contentsOfFile: "\(root.path)/Sources/Node/Broker/Handlers/\(name).swift", encoding: .utf8)
+            contentsOfFile: "\(root.path)/Sources/Node/BrokerHandlers/\(name).swift", encoding: .utf8)
     }
 
     private func changeAccess(_ client: BrokerClient) throws {

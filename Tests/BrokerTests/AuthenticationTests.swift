@@ -8,6 +8,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Connections of SASL listeners, from their first byte to their principal.
 @Suite("Authentication")

@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What the kernel is asked with, for the network and the logs.
 struct BackEndTests {

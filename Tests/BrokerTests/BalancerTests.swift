@@ -3,6 +3,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("The balancer of a single node")
 struct BalancerTests {

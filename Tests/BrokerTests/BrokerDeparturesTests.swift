@@ -3,6 +3,7 @@ import KafkaProtocol
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// How long clients are told of a broker that has been fenced.
 @Suite struct BrokerDeparturesTests {

@@ -2,6 +2,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What the active controller does about a broker whose connection was closed.
 @Suite struct BrokerFencingTests {

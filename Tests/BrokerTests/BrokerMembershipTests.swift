@@ -8,6 +8,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 
 /// A broker's membership against a controller that the test plays.

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Sessions of brokers, as a value.
 @Suite struct BrokerSessionsTests {

@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("What clients ask of the controller about replicas, features and voters")
 struct ClusterCommandTests {

@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Fetches of records that are not in memory")
 struct ColdFetchTests {

@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// How long requests wait that change what topics there are.
 struct CommandTimeoutTests {

@@ -4,6 +4,7 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Limits of connections lock out neither nodes nor operators")
 struct ConnectionLimitTests {

@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Groups of the consumer protocol (KIP-848) over real sockets.
 struct ConsumerGroupTests {

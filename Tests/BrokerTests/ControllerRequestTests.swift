@@ -2,6 +2,7 @@ import KafkaProtocol
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("A broker's requests to the controller")
 struct ControllerRequestTests {

@@ -5,6 +5,8 @@ import Replication
 import Testing
 
 @testable import Broker
+@testable import BrokerCoordinators
+@testable import BrokerCore
 
 @Suite struct CoordinatorErrorTests {
     private static let partition = TopicPartition(topic: "__consumer_offsets", partition: 3)

@@ -6,6 +6,8 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCoordinators
+@testable import BrokerCore
 
 /// A coordinator on a lane without a node.
 @Suite struct CoordinatorShardTests {

@@ -7,6 +7,10 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerBalancer
+@testable import BrokerCore
+@testable import BrokerIntegrity
+@testable import BrokerTiering
 @testable import RaftController
 
 /// Every setting that says that it takes effect at once has to: what it is read for is looked at, not what is

@@ -7,6 +7,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Replication
 
 /// A broker whose partition changes its leader. It also plays the broker that forwards records to it.

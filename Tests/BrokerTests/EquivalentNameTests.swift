@@ -10,6 +10,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import RaftController
 @testable import Replication
 

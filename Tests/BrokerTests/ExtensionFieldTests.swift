@@ -5,6 +5,7 @@ import Security
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import ClusterMetadata
 
 /// The tags and bytes that released versions send and store. They must never change.

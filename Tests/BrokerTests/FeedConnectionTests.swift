@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("The leader's connection with replication streams")
 struct FeedConnectionTests {

@@ -7,6 +7,7 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 
 struct FetchSessionTests {
     @Test("A session tells only what has changed", arguments: [1, 3])

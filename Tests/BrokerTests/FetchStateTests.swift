@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("The states of a fetch")
 struct FetchStateTests {

@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("The lane of a follower's connection")
 struct FollowerConnectionTests {

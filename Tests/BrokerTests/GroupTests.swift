@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Groups over real sockets, with their topic on a real disk.
 struct GroupTests {

@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Tests with valid requests in which a few bytes were corrupted.
 struct HostileRequestTests {

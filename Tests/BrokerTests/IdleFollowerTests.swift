@@ -8,6 +8,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A broker that leads two partitions with a follower, broker 2, whose fetches the test sends.
 private final class FollowedBroker {

@@ -7,6 +7,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A consumer whose fetch session has all records of 50 partitions.
 private final class SessionConsumer {

@@ -10,6 +10,7 @@ import SystemIO
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A lane without a node, on a simulated disk and with a simulated clock. The test's own thread runs its
 /// turns.

@@ -2,6 +2,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("The decisions of a move between lanes")
 struct LaneMoveTests {

@@ -8,6 +8,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 struct LogDirectoryTests {
     @Test("A node stops when the directory of its metadata fails, not for another", arguments: [0, 1])

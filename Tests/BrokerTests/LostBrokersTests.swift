@@ -3,6 +3,7 @@ import KafkaProtocol
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Metadata requests that wait for a metadata update about a broker whose connections were lost.
 @Suite struct LostBrokersTests {

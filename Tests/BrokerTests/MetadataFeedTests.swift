@@ -3,6 +3,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The way of metadata to the lanes, without a node.
 @Suite struct MetadataFeedTests {

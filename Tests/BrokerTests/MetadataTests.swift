@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 struct MetadataTests {
     @Test("ApiVersions tells what is served, in version 0 where the client is too new")

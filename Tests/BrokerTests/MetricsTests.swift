@@ -6,6 +6,9 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCoordinators
+@testable import BrokerCore
+@testable import BrokerMetrics
 
 /// Keeps the samples of metrics by name and labels, as in `dmq_request_errors_total Produce CORRUPT_MESSAGE`.
 private struct RecordingWriter: MetricWriter {

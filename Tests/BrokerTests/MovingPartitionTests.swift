@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Partitions that move between the lanes of a real node", .timeLimit(.minutes(5)))
 struct MovingPartitionTests {

@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Quotas for making and deleting partitions (KIP-599).
 struct MutationQuotaTests {

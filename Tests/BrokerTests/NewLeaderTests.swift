@@ -6,6 +6,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Replication
 
 /// A broker that leads a partition with a follower, broker 2, whose part the test plays.

@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 struct OffsetTests {
     private func list(

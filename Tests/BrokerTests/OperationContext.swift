@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 enum OperationFailure: Error {
     /// Nil: the response does not say anything of what was asked.

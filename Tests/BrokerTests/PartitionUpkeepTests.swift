@@ -3,6 +3,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What the active controller does for partitions from time to time.
 @Suite struct PartitionUpkeepTests {

@@ -3,6 +3,7 @@ import NodeLinks
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Links to other nodes on a lane without a node.
 @Suite struct PeerLinksTests {

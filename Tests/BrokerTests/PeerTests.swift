@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A broker of a cluster whose other broker is what the tests make of it.
 @Suite("Partitions that other brokers lead")

@@ -8,6 +8,7 @@ import Testing
 import TextFormats
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What users with few permissions can do. Their requests come in Envelopes, which name any principal.
 @Suite("Permissions of principals")

@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Each on one lane, and on several with hops between them.
 struct ProduceFetchTests {

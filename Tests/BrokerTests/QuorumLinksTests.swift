@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Requests between members of the metadata quorum, on a lane without a node.
 @Suite struct QuorumLinksTests {

@@ -8,6 +8,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 struct QuotaTests {
     /// Sets quotas of one entity; nil removes one.

@@ -4,6 +4,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 struct RateMeterTests {
     private static let second: UInt64 = 1_000_000_000

@@ -7,6 +7,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 
 /// Partitions of several pieces in three log directories, and a mover whose reads wait for the test.

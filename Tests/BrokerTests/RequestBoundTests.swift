@@ -7,6 +7,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Counts that clients make up.
 @Suite

@@ -6,6 +6,7 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Requests in the memory of earlier ones")
 struct RequestMemoryTests {

@@ -2,6 +2,7 @@ import KafkaProtocol
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 
 extension SampleRequests {
     static let registration = SchemaRegistryRequest(

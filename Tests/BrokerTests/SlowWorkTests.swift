@@ -7,6 +7,7 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 @testable import NodeLinks
 
 /// A name server whose answers the test decides.

@@ -4,6 +4,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Metadata responses of a node that has just started")
 struct StartingNodeTests {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Which replication streams share a connection")
 struct StreamSharingTests {

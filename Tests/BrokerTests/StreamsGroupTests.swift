@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 extension StreamsGroupHeartbeatRequest {
     /// The first heartbeat of an application that reads the topic `events`.

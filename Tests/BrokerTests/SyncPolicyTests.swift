@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The clock of these nodes moves only when a test moves it, so a delayed sync never begins by itself.
 @Suite("When a lane syncs")

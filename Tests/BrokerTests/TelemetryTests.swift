@@ -6,6 +6,8 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerTelemetry
 
 struct TelemetryTests {
     /// These tests give it nothing to export; `SystemTests/scripts/telemetry.py` has a collector.

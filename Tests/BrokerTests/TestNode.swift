@@ -8,6 +8,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A directory that goes with the object.
 final class TemporaryDirectory: Sendable {

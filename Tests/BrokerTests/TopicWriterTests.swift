@@ -5,6 +5,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// On one node. `TopicWriterSimulationTests` has other brokers and faults.
 @Suite struct TopicWriterTests {

@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Transactions over real sockets, with their topics on a real disk.
 struct TransactionTests {

@@ -4,6 +4,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Every version of every API that the broker names is answered in that version.
 struct VersionTests {

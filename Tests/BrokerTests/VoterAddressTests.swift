@@ -4,6 +4,7 @@ import Settings
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Addresses of voters")
 struct VoterAddressTests {

@@ -5,7 +5,7 @@ import RecordFormat
 import SystemIO
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 private func parse(_ arguments: String...) throws -> StorageOptions {
     let request = try CommandLineParser(BenchCommand.description).parse(["storage", "append"] + arguments)

@@ -2,7 +2,7 @@ import CommandLineKit
 import Foundation
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 private func parse(_ arguments: String...) throws -> BrokerOptions {
     let request = try CommandLineParser(BenchCommand.description).parse(["broker", "all"] + arguments)

@@ -3,7 +3,7 @@ import Foundation
 import RecordFormat
 import Testing
 
-@testable import dmq_dump_log
+@testable import DumpLogProgram
 
 @Suite("dmq-dump-log on damage")
 struct DumpLogDamageTests {

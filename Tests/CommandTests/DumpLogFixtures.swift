@@ -4,7 +4,7 @@ import RecordFormat
 import SystemIO
 import Testing
 
-@testable import dmq_dump_log
+@testable import DumpLogProgram
 
 /// The log directory that a Kafka 3.9 broker left, and what a consumer read from it.
 enum DumpGolden {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import dmq_dump_log
+@testable import DumpLogProgram
 
 @Suite("dmq-dump-log on the directory of a Kafka broker")
 struct DumpLogGoldenTests {

@@ -6,7 +6,7 @@ import SystemIO
 import Testing
 import TextFormats
 
-@testable import dmq_dump_log
+@testable import DumpLogProgram
 
 @Suite("dmq-dump-log on logs of dmq")
 struct DumpLogOwnLogTests {

@@ -2,7 +2,7 @@ import Foundation
 import KafkaProtocol
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 /// `dmq group` against a broker that runs, with groups of kcat's.
 @Suite("dmq group")

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @testable import AdminCommands
-@testable import dmq
+@testable import DMQProgram
 
 /// The files that `tools/package` generates with `dmq`.
 @Suite("Files of packages")

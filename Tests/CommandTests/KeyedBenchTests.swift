@@ -4,7 +4,7 @@ import DMQClient
 import Foundation
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 private func parse(_ arguments: String...) throws -> BrokerOptions {
     let request = try CommandLineParser(BenchCommand.description).parse(["broker", "keyed"] + arguments)

@@ -4,7 +4,8 @@ import RecordFormat
 import Testing
 
 @testable import AdminCommands
-@testable import dmq
+@testable import DMQProgram
+@testable import RecordCommands
 
 /// Formats and separators of `dmq produce` and `dmq consume`, and what the command line refuses.
 @Suite struct MessageCommandTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import dmq
+@testable import DMQProgram
 
 @Suite("disks that are not mounted")
 struct MountCheckTests {

@@ -2,7 +2,7 @@ import CommandLineKit
 import RecordFormat
 import Testing
 
-@testable import AdminCommands
+@testable import CommandSupport
 
 @Suite("Topics and partitions on the command line")
 struct PartitionChoiceTests {

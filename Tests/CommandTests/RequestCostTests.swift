@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 @Suite("The cost of requests")
 struct RequestCostTests {

@@ -2,7 +2,7 @@ import CommandLineKit
 import Foundation
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 @Suite("dmq-bench broker small-batches")
 struct SmallBatchBenchTests {

@@ -4,7 +4,7 @@ import Settings
 import Testing
 
 @testable import AdminCommands
-@testable import dmq
+@testable import DMQProgram
 
 @Suite("a topology file")
 struct TopologyTests {

@@ -3,7 +3,7 @@ import Foundation
 import RecordFormat
 import Testing
 
-@testable import dmq_bench
+@testable import BenchProgram
 
 /// `dmq-bench produce`, `consume`, `end-to-end` and `mixed`.
 @Suite("dmq-bench against a broker")

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import dmq
+@testable import DMQProgram
 
 @Suite("dmq user")
 struct UserCommandTests {

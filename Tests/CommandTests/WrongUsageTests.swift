@@ -3,7 +3,7 @@ import CommandLineKit
 import Foundation
 import Testing
 
-@testable import dmq
+@testable import DMQProgram
 
 /// Wrong usage of every command in the table ends with status 2, before anything is sent.
 @Suite("Wrong usage")

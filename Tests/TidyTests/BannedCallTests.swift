@@ -22,8 +22,6 @@ struct BannedCall: Sendable {
     }
 }
 
-private let executables = ["dmq", "dmq-dump-log", "dmq-bench", "dmq-schema"]
-
 /// The rules themselves stand in this file.
 @Sendable private func everywhere(_ file: ProjectFile) -> Bool {
     file.target != nil && file.name != "BannedCallTests.swift"
@@ -38,11 +36,16 @@ private let executables = ["dmq", "dmq-dump-log", "dmq-bench", "dmq-schema"]
 }
 @Sendable private func inSources(_ file: ProjectFile) -> Bool { file.path.hasPrefix("Sources/") }
 @Sendable private func inLibraries(_ file: ProjectFile) -> Bool {
-    inSources(file) && !executables.contains(file.target ?? "")
+    inSources(file) && !file.path.hasPrefix("Sources/Programs/")
 }
 /// Benchmarks compute with numbers of their own.
 @Sendable private func inProduct(_ file: ProjectFile) -> Bool {
-    inSources(file) && file.target != "dmq-bench"
+    inSources(file) && file.target != "BenchProgram"
+}
+/// The data path is in BrokerCore. It calls no other module of the broker, no command and no program.
+@Sendable private func belowDataPath(_ file: ProjectFile) -> Bool {
+    !file.isOfBroker && !["CommandSupport", "RecordCommands"].contains(file.target)
+        && !file.path.hasPrefix("Sources/Programs/")
 }
 @Sendable private func inTests(_ file: ProjectFile) -> Bool { file.path.hasPrefix("Tests/") }
 @Sendable private func outsideSystemIO(_ file: ProjectFile) -> Bool {
@@ -56,6 +59,8 @@ private let filesWithPackageMembers = [
     "FetchedRecords.swift", "UncertainOutcomes.swift", "Admin+Mirrors.swift", "Admin+Scrub.swift",
     "Admin+StoredSettings.swift", "Admin+Transactions.swift", "Admin+Contacts.swift",
     "ClientError.swift", "Admin+SchemaRegistry.swift", "ClientProperties.swift",
+    // The client exposes this type, but not its conversion.
+    "APIKey.swift",
 ]
 
 let bannedCalls: [BannedCall] = [
@@ -92,7 +97,7 @@ let bannedCalls: [BannedCall] = [
     BannedCall(
         ["package"], /\bpackage +(?:func|var|let|struct|class|enum|protocol|init|final|static)\b/,
         "front doors are public: package members do not inline across modules",
-        in: { !filesWithPackageMembers.contains($0.name) }),
+        in: { belowDataPath($0) && !filesWithPackageMembers.contains($0.name) }),
     BannedCall(
         ["sleep"], /\b(?:Thread|Task)\.sleep\b|\busleep\(|\bnanosleep\(/,
         "wait for what happens, not for time to pass",
@@ -189,7 +194,7 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
             ("Sources/Support/Base/A.swift", "let x = y as! Int"),
             ("Sources/Support/Base/A.swift", "    print(x)"),
             ("Sources/Support/Base/A.swift", "precondition(x > 0)"),
-            ("Sources/Programs/dmq-bench/A.swift", "fatalError(text)"),
+            ("Sources/Programs/BenchProgram/A.swift", "fatalError(text)"),
             ("Sources/Storage/LogStorage/A.swift", "func f(_ p: UnsafeRawPointer) {}"),
             ("Sources/Storage/LogStorage/A.swift", "x.withUnsafeBytes { $0 }"),
             ("Sources/Support/Base/A.swift", "package func f() {}"),
@@ -209,7 +214,7 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
         arguments: [
             ("Sources/Support/Base/A.swift", "// let now = Date()"),
             ("Sources/Support/Base/A.swift", "let text = \"try! print(x)\""),
-            ("Sources/Programs/dmq-bench/A.swift", "print(x)"),
+            ("Sources/Programs/BenchProgram/A.swift", "print(x)"),
             ("Sources/Support/Base/A.swift", "fingerprint(x); log.print(y)"),
             ("Sources/Support/Base/A.swift", "let x = Int.random(in: 0..<5, using: &generator)"),
             ("Sources/Support/SystemIO/A.swift", "func f(_ p: UnsafeRawPointer) {}"),

@@ -1,21 +1,20 @@
 import Testing
 
-/// The parts of the module Broker. Each may use only those before it. Every folder of `Services` is a part
-/// that no other one uses, except for one line of the assembly.
-private let brokerParts = [
-    "Core/Waiting", "Core/Configuration", "Core/Counters", "Core/Peers", "Core/Quotas", "Core/LaneState",
-    "Core/Controller", "Core/Disks", "Core/Replicas", "Core/Lane", "Core/Quorum", "Core/Produce",
-    "Core/Fetch", "Core/Feeds",
-    "Core/Writing", "Coordinators", "Handlers", "Routing", "Metrics", "Services", "Assembly",
+/// The folders of BrokerCore. Each may use only those before it. They share a module so that the data path is
+/// optimized as a whole; the compiler keeps the broker's other parts in order.
+private let coreParts = [
+    "Waiting", "Configuration", "Counters", "Peers", "Quotas", "LaneState", "Controller", "Disks", "Replicas",
+    "Lane", "Quorum", "Produce", "Fetch", "Feeds", "Writing", "Routing",
 ]
 
 extension ProjectFile {
-    /// Such as `Core/Lane` or `Handlers`; nil outside the folders of Broker.
+    /// Whether the file belongs to Broker, or to one of the modules that it assembles.
+    var isOfBroker: Bool { path.hasPrefix("Sources/Node/Broker") || path.hasPrefix("Sources/Services/") }
+
+    /// A folder of BrokerCore, or another module of the broker; nil for other files.
     var brokerPart: String? {
-        guard target == "Broker", let folders = pathFromTarget?.split(separator: "/").dropFirst().dropLast(),
-            let first = folders.first
-        else { return nil }
-        return folders.prefix(first == "Core" || first == "Services" ? 2 : 1).joined(separator: "/")
+        guard target == "BrokerCore" else { return isOfBroker ? target : nil }
+        return pathFromTarget?.split(separator: "/").dropFirst().dropLast().first.map(String.init)
     }
 }
 
@@ -46,15 +45,15 @@ private func homes(_ files: [ProjectFile]) -> [String: String] {
     return offered.filter { parts[$0.key]?.count == 1 }
 }
 
-/// Uses that go against the order of the broker's parts.
+/// Uses that go against the order of the core's folders, and second uses of a service by the assembly.
 func brokerPartFaults(_ files: [ProjectFile]) -> [Fault] {
-    func level(_ part: String) -> Int? { brokerParts.firstIndex { part == $0 || part.hasPrefix($0 + "/") } }
     let homes = homes(files)
+    let services = Set(files.filter { $0.path.hasPrefix("Sources/Services/") }.compactMap(\.target))
     var assembled: Set<String> = []
     return files.flatMap { file -> [Fault] in
-        guard let part = file.brokerPart else { return [] }
-        guard let own = level(part) else {
-            return [Fault(path: file.path, line: 0, message: "add \(part) to brokerParts")]
+        guard let part = file.brokerPart, ["Broker", "BrokerCore"].contains(file.target) else { return [] }
+        guard let own = part == "Broker" ? coreParts.count : coreParts.firstIndex(of: part) else {
+            return [Fault(path: file.path, line: 0, message: "add \(part) to coreParts")]
         }
         return file.code.enumerated().flatMap { number, line -> [Fault] in
             let names = words(line).filter { name in
@@ -62,11 +61,8 @@ func brokerPartFaults(_ files: [ProjectFile]) -> [Fault] {
                     && (name.first?.isUppercase == true || line.holds("." + name) || line.holds(name + "("))
             }
             return Set(names.compactMap { homes[$0] }).filter { used in
-                if used == part { return false }
-                if used.hasPrefix("Services/") {
-                    return part != "Assembly" || !assembled.insert(used).inserted
-                }
-                return level(used) ?? 0 > own
+                if services.contains(used) { return part != "Broker" || !assembled.insert(used).inserted }
+                return coreParts.firstIndex(of: used) ?? 0 > own
             }.map { Fault(path: file.path, line: number + 1, message: "\(part) may not use \($0)") }
         }
     }
@@ -76,18 +72,29 @@ func brokerPartFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test("the broker's parts have no cycle, and only the assembly knows the services")
     func order() { expectNone(brokerPartFaults(Repository.sources)) }
 
+    @Test("the table of imports lets only the assembly import a service")
+    func services() {
+        let services = Set(
+            Repository.sources.filter { $0.path.hasPrefix("Sources/Services/") }.compactMap(\.target))
+        let users = moduleRules.filter {
+            !$0.name.hasSuffix("Tests") && !services.isDisjoint(with: $0.imports)
+        }
+        #expect(users.map(\.name) == ["Broker"])
+    }
+
     @Test(
         "a use against the order is found",
         arguments: [
-            ("Core/Lane", "Tiers()", 1), ("Core/Lane", "lane.upload()", 1), ("Services/Queues", "Tiers()", 1),
-            ("Core/Peers", "Lane()", 1), ("Handlers", "Lane()", 0), ("Assembly", "Tiers.self", 0),
-            ("Assembly", "Tiers.self\nTiers()", 1), ("Elsewhere", "", 1),
+            ("BrokerCore/Lane", "Tiers()", 1), ("BrokerCore/Lane", "lane.upload()", 1),
+            ("BrokerCore/Peers", "Lane()", 1), ("BrokerCore/Fetch", "Lane()", 0), ("Broker", "Tiers.self", 0),
+            ("Broker", "Tiers.self\nTiers()", 1), ("BrokerCore/Elsewhere", "", 1),
         ])
     func finds(part: String, text: String, count: Int) {
         let files = [
-            ("Core/Lane", "class Lane {}"),
-            ("Services/Tiering", "class Tiers {}\nextension Lane {\n    func upload() {}\n}"), (part, text),
-        ].map { ProjectFile(path: "Sources/Node/Broker/\($0)/A.swift", text: $1) }
+            ("Node/BrokerCore/Lane", "class Lane {}"),
+            ("Services/BrokerTiering", "class Tiers {}\nextension Lane {\n    func upload() {}\n}"),
+            ("Node/" + part, text),
+        ].map { ProjectFile(path: "Sources/\($0)/A.swift", text: $1) }
         #expect(brokerPartFaults(files).count == count)
     }
 }

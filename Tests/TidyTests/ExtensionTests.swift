@@ -1,6 +1,6 @@
 import Testing
 
-/// Types of the module `Broker` that more than three files outside their folder extend. Parts of the module
+/// Types of the broker that more than three files outside their folder extend. Parts of the broker
 /// that share such a type cannot be understood or tested separately.
 ///
 /// A folder is one of the broker's parts. Types that are declared inside others do not count.
@@ -9,7 +9,7 @@ func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
     let extending = /^(?:[@\w()]+ +)*extension +(\w+)(?![\w.])/
     let sources = files.filter { $0.isSwift && $0.path.hasPrefix("Sources/") }
     var homes: [Substring: [(file: ProjectFile, line: Int)]] = [:]
-    for file in sources where file.target == "Broker" {
+    for file in sources where file.isOfBroker {
         for (number, line) in file.code.enumerated() {
             if line.utf8.first != UInt8(ascii: " "), let match = line.prefixMatch(of: declaration) {
                 homes[match.1, default: []].append((file, number + 1))
@@ -48,23 +48,23 @@ func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
             ProjectFile(path: "Sources/Node/" + path, text: text)
         }
         let home = file(
-            "Broker/Lane/Lane.swift", "import Base\n\n@frozen final class Lane {}\nstruct Other {}")
-        let neighbour = file("Broker/Lane/Lane+Near.swift", "extension Lane {}")
+            "BrokerCore/Lane/Lane.swift", "import Base\n\n@frozen final class Lane {}\nstruct Other {}")
+        let neighbour = file("BrokerCore/Lane/Lane+Near.swift", "extension Lane {}")
         let guests = [
-            file("Broker/Groups/A.swift", "extension Lane {}\nextension Lane: Hashable {}"),
-            file("Broker/Groups/B.swift", "extension Lane where Self: Hashable {}"),
-            file("Broker/C.swift", "extension Lane {}"),
+            file("BrokerCore/Groups/A.swift", "extension Lane {}\nextension Lane: Hashable {}"),
+            file("BrokerCore/Groups/B.swift", "extension Lane where Self: Hashable {}"),
+            file("BrokerCore/C.swift", "extension Lane {}"),
         ]
         let harmless = [
             file(
-                "Broker/Quotas/D.swift",
+                "BrokerCore/Quotas/D.swift",
                 "extension Lane.Nested {}\n// extension Lane {}\nextension LaneView {}"),
             file("Transport/Lane.swift", "public struct Lane2 {}\nextension Int {}"),
         ]
         #expect(scatteredTypeFaults([home, neighbour] + guests + harmless) == [])
         let fourth = file("AdminHTTP/E.swift", "extension Lane {}")
         let faults = scatteredTypeFaults([home, neighbour, fourth] + guests + harmless)
-        #expect(faults.map(\.path) == ["Sources/Node/Broker/Lane/Lane.swift"])
+        #expect(faults.map(\.path) == ["Sources/Node/BrokerCore/Lane/Lane.swift"])
         #expect(faults.map(\.line) == [3])
     }
 }

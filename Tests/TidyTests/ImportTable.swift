@@ -116,14 +116,114 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("Queues", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
     ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
     ModuleRule(
-        "Broker", level: 5,
+        "BrokerCore", level: 5,
         [
-            "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
-            "ObjectStore", "RemoteLog",
-            "LogStorage", "Settings", "KafkaProtocol",
+            "Balancing", "Base", "ClusterMetadata", "ClusterRules", "Coordinators", "KafkaProtocol",
+            "LogStorage", "Names", "NodeLinks", "ObjectStore", "RaftController", "RecordFormat", "RemoteLog",
+            "Replication", "Security", "Settings", "SystemIO", "TextFormats", "Transport", "WebClient",
+        ], system: ["Synchronization"]),
+    ModuleRule(
+        "BrokerCoordinators", level: 6,
+        [
+            "Base", "BrokerCore", "ClusterMetadata", "Coordinators", "KafkaProtocol", "LogStorage", "Names",
+            "RaftController", "RecordFormat", "Replication", "Security", "Settings", "SystemIO", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerHandlers", level: 8,
+        [
+            "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
+            "LogStorage", "Mirror", "Names", "RaftController", "RecordFormat", "RemoteLog", "Replication",
+            "Security", "Settings", "SystemIO", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerMetrics", level: 7,
+        [
+            "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "ClusterRules", "Coordinators",
+            "KafkaProtocol", "LogStorage", "Names", "RaftController", "RecordFormat", "Replication",
+            "Settings", "SystemIO", "Transport",
+        ]),
+    // The services and BrokerHandlers share a level, so none can import another.
+    ModuleRule(
+        "BrokerAudit", level: 8,
+        [
+            "Base", "BrokerCore", "ClusterMetadata", "KafkaProtocol", "Names", "RaftController",
+            "RecordFormat", "Settings", "Transport",
+        ], system: ["Synchronization"]),
+    ModuleRule(
+        "BrokerBalancer", level: 8,
+        [
+            "Balancing", "Base", "BrokerCore", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
+            "LogStorage", "Names", "NodeLinks", "RaftController", "RecordFormat", "Replication", "Security",
+            "Settings", "SystemIO", "TextFormats", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerHistory", level: 8,
+        [
+            "Base", "BrokerCoordinators", "BrokerCore", "BrokerMetrics", "ClusterRules", "Coordinators",
+            "KafkaProtocol", "LogStorage", "Names", "RecordFormat", "Replication", "Security", "SystemIO",
             "Transport",
-            "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing", "Mirror", "Queues", "SchemaFormat", "Schemas",
+        ]),
+    ModuleRule(
+        "BrokerIntegrity", level: 8,
+        [
+            "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
+            "LogStorage", "Mirror", "Names", "NodeLinks", "RaftController", "RecordFormat", "Replication",
+            "Security", "Settings", "SystemIO", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerLeases", level: 8,
+        [
+            "Base", "BrokerCore", "ClusterMetadata", "KafkaProtocol", "Names", "NodeLinks", "RaftController",
+            "RecordFormat", "Security", "SystemIO", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerMirrors", level: 8,
+        [
+            "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "ClusterRules", "Coordinators",
+            "KafkaProtocol", "LogStorage", "Mirror", "Names", "NodeLinks", "RaftController", "RecordFormat",
+            "Replication", "Security", "Settings", "SystemIO", "TextFormats", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerQueues", level: 8,
+        [
+            "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "Coordinators", "KafkaProtocol",
+            "LogStorage", "Mirror", "Names", "NodeLinks", "Queues", "RaftController", "RecordFormat",
+            "RemoteLog", "Replication", "Security", "Settings", "SystemIO", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerRelay", level: 8,
+        [
+            "Base", "BrokerCore", "ClusterMetadata", "LogStorage", "Names", "ObjectStore", "RecordFormat",
+            "Replication", "Settings", "SystemIO", "Transport",
+        ], system: ["Synchronization"]),
+    ModuleRule(
+        "BrokerSchemas", level: 8,
+        [
+            "Base", "BrokerCore", "ClusterMetadata", "KafkaProtocol", "LogStorage", "Mirror", "Names",
+            "NodeLinks", "RaftController", "RecordFormat", "Replication", "SchemaFormat", "Schemas",
+            "Security", "Settings", "SystemIO", "Transport",
+        ]),
+    ModuleRule(
+        "BrokerTelemetry", level: 8,
+        [
+            "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "KafkaProtocol", "Names",
+            "OpenTelemetry", "RecordFormat", "Security", "Settings", "SystemIO", "Transport", "WebClient",
+        ], system: ["Synchronization"]),
+    ModuleRule(
+        "BrokerTiering", level: 8,
+        [
+            "Base", "BrokerCoordinators", "BrokerCore", "ClusterMetadata", "Coordinators", "KafkaProtocol",
+            "LogStorage", "Names", "NodeLinks", "ObjectStore", "Queues", "RaftController", "RecordFormat",
+            "RemoteLog", "Replication", "Security", "Settings", "SystemIO", "Transport",
+        ], system: ["Synchronization"]),
+    ModuleRule(
+        "Broker", level: 9,
+        [
+            "Base", "BrokerAudit", "BrokerBalancer", "BrokerCoordinators", "BrokerCore", "BrokerHandlers",
+            "BrokerHistory", "BrokerIntegrity", "BrokerLeases", "BrokerMetrics", "BrokerMirrors",
+            "BrokerQueues", "BrokerRelay", "BrokerSchemas", "BrokerTelemetry", "BrokerTiering",
+            "ClusterMetadata", "ClusterRules", "KafkaProtocol", "LogStorage", "Names", "NodeLinks",
+            "RaftController", "RecordFormat", "Replication", "Security", "Settings", "SystemIO", "Transport",
         ], system: ["Synchronization"]),
     ModuleRule(
         "RecordForm", level: 5,
@@ -135,12 +235,25 @@ let moduleRules: [ModuleRule] = [
             "RecordFormat", "TextFormats",
         ]),
     ModuleRule(
-        "AdminCommands", level: 7,
+        "CommandSupport", level: 6,
+        [
+            "Base", "ClusterRules", "ClusterTools", "CommandLineKit", "DMQClient", "Names", "RecordForm",
+            "RecordFormat", "SchemaFormat", "Settings", "SystemIO", "TextFormats",
+        ]),
+    ModuleRule(
+        "RecordCommands", level: 7,
+        [
+            "AdminViews", "Base", "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient",
+            "KafkaProtocol", "Names", "RecordForm", "RecordFormat", "SchemaFormat", "Settings", "SystemIO",
+            "TextFormats",
+        ]),
+    ModuleRule(
+        "AdminCommands", level: 8,
         [
             "AdminViews", "Base", "ClusterBackup", "ClusterExport", "ClusterMetadata", "ClusterRules",
-            "ClusterTools", "CommandLineKit", "DMQClient", "KafkaProtocol", "Mirror", "Names", "ObjectStore",
-            "RecordForm", "RecordFormat", "SchemaFormat", "Schemas", "Security", "Settings", "SystemIO",
-            "TextFormats", "WebClient",
+            "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Mirror",
+            "Names", "ObjectStore", "RecordCommands", "RecordForm", "RecordFormat", "SchemaFormat", "Schemas",
+            "Security", "Settings", "SystemIO", "TextFormats", "WebClient",
         ]),
     ModuleRule(
         "AdminHTTP", level: 6,
@@ -152,15 +265,16 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "KafkaTools", level: 8,
         [
-            "AdminCommands", "Base", "ClusterRules", "ClusterTools", "DMQClient", "KafkaProtocol", "Names",
+            "Base", "ClusterRules", "ClusterTools", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
             "RecordFormat", "Security", "SystemIO", "TextFormats", "WebClient",
         ]),
+    ModuleRule("dmq", level: 11, ["Base", "DMQProgram", "SystemIO"]),
     ModuleRule(
-        "dmq", level: 9,
+        "DMQProgram", level: 10,
         [
             "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools", "CommandLineKit",
-            "DMQClient", "KafkaProtocol", "KafkaTools", "Names", "RecordFormat", "Security", "Settings",
-            "SystemIO", "TextFormats", "Transport",
+            "CommandSupport", "DMQClient", "KafkaProtocol", "KafkaTools", "Names", "RecordFormat", "Security",
+            "Settings", "SystemIO", "TextFormats", "Transport",
         ],
         // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
         system: ["FoundationEssentials", "Synchronization"]),
@@ -174,23 +288,22 @@ let moduleRules: [ModuleRule] = [
         ],
         system: ["FoundationEssentials", "Synchronization"]),
     ModuleRule(
-        "EmbeddedBroker", level: 6, ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"]),
+        "EmbeddedBroker", level: 10, ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"]),
+    ModuleRule("dmq-dump-log", level: 11, ["DumpLogProgram", "SystemIO"]),
     ModuleRule(
-        "dmq-dump-log", level: 7,
+        "DumpLogProgram", level: 7,
         [
-            "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
-            "KafkaProtocol", "ClusterMetadata",
-            "ObjectStore", "RemoteLog",
+            "Base", "ClusterMetadata", "CommandLineKit", "KafkaProtocol", "LogStorage", "Names",
+            "ObjectStore", "RecordFormat", "RemoteLog", "SystemIO", "TextFormats",
         ],
         system: ["Synchronization"]),
+    ModuleRule("dmq-bench", level: 11, ["BenchProgram", "CBaseline"]),
     ModuleRule(
-        "dmq-bench", level: 7,
+        "BenchProgram", level: 7,
         [
-            "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
-            "Security", "KafkaProtocol",
-            "ClusterMetadata",
-            "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
-            "ObjectStore", "RemoteLog", "Coordinators",
+            "Balancing", "Base", "CAllocationCounter", "CBaseline", "ClusterMetadata", "CommandLineKit",
+            "Coordinators", "DMQClient", "KafkaProtocol", "LogStorage", "Names", "ObjectStore",
+            "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO", "TextFormats",
         ],
         system: ["Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),
@@ -274,9 +387,10 @@ let moduleRules: [ModuleRule] = [
         "BrokerTests", level: testLevel,
         [
             "Base", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
-            "Transport",
-            "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema", "ClusterRules",
+            "Transport", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators",
+            "Security", "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema", "ClusterRules",
+            "BrokerCoordinators", "BrokerCore", "BrokerHandlers", "BrokerIntegrity", "BrokerMetrics",
+            "BrokerMirrors", "BrokerQueues", "BrokerTelemetry", "BrokerTiering", "BrokerBalancer",
         ], system: testing + ["Synchronization"]),
     ModuleRule(
         "JSONSchemaFormatTests", level: testLevel, ["TextFormats", "SchemaFormat", "JSONSchemaFormat"],
@@ -286,10 +400,10 @@ let moduleRules: [ModuleRule] = [
         "ClusterTests", level: testLevel,
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
-            "ObjectStore", "RemoteLog",
-            "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-            "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules", "Queues",
-            "TextFormats",
+            "ObjectStore", "RemoteLog", "Security", "NodeLinks", "ClusterMetadata", "Replication",
+            "RaftController", "Broker", "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror",
+            "ClusterRules", "Queues", "TextFormats", "BrokerBalancer", "BrokerCore", "BrokerIntegrity",
+            "BrokerQueues", "BrokerRelay", "BrokerTiering",
         ], system: testing),
     ModuleRule(
         "SimulationTests", level: testLevel,
@@ -314,8 +428,8 @@ let moduleRules: [ModuleRule] = [
         "CommandTests", level: testLevel,
         [
             "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
-            "LogStorage", "Settings", "dmq",
-            "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools", "AdminCommands",
+            "LogStorage", "Settings", "DMQClient", "ClusterTools", "AdminCommands", "CommandSupport",
+            "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram",
         ], system: testing),
     ModuleRule(
         "DMQClientTests", level: testLevel,
@@ -328,7 +442,7 @@ let moduleRules: [ModuleRule] = [
         "AdminHTTPTests", level: testLevel,
         [
             "Base", "TextFormats", "RecordFormat", "ClusterRules", "ClusterMetadata", "Broker", "AdminHTTP",
-            "AdminViews", "KafkaProtocol",
+            "AdminViews", "KafkaProtocol", "BrokerCore",
         ],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, [], system: testing),

@@ -16,11 +16,11 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
     }
 }
 
-/// The modules whose tables may have names of clients as keys.
+/// The modules whose tables may have names of clients as keys, beside those of the broker.
 private let modulesWithNames = [
-    "Security", "ClusterMetadata", "Coordinators", "RaftController", "Broker", "AdminHTTP", "DMQClient",
-    "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror", "AdminViews",
-    "AdminCommands", "KafkaTools", "RecordForm",
+    "Security", "ClusterMetadata", "Coordinators", "RaftController", "AdminHTTP", "DMQClient",
+    "DMQProgram", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror", "AdminViews",
+    "AdminCommands", "CommandSupport", "RecordCommands", "KafkaTools", "RecordForm",
 ]
 
 /// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.
@@ -35,19 +35,19 @@ private let otherKeys: [String: [String]] = [
         "Security/TLS/TLSProperties.swift", "ClusterMetadata/MetadataDelta.swift",
         "RaftController/Commands/AlterClientQuotas.swift",
         "RaftController/Commands/AlterConfigurations.swift", "RaftController/Commands/UpdateFeatures.swift",
-        "Broker/Core/Quotas/QuotaRules.swift", "DMQClient/ClientProperties.swift",
+        "BrokerCore/Quotas/QuotaRules.swift", "DMQClient/ClientProperties.swift",
     ],
     "listeners, hosts and paths from the node's settings": [
-        "Broker/Assembly/", "Broker/Core/Configuration/", "Broker/Core/Disks/",
-        "Broker/Core/Lane/StrayExpiry.swift", "Broker/Core/Controller/BrokerMembership.swift",
-        "Broker/Core/Waiting/BlockingWork.swift", "Broker/Core/Lane/LaneMaintenance.swift",
-        "Broker/Metrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
-        "Security/Sasl/JAASConfiguration.swift", "dmq/Environment/ImageSecurity.swift",
+        "Broker/", "BrokerCore/Configuration/", "BrokerCore/Disks/",
+        "BrokerCore/Lane/StrayExpiry.swift", "BrokerCore/Controller/BrokerMembership.swift",
+        "BrokerCore/Waiting/BlockingWork.swift", "BrokerCore/Lane/LaneMaintenance.swift",
+        "BrokerMetrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
+        "Security/Sasl/JAASConfiguration.swift", "DMQProgram/Environment/ImageSecurity.swift",
     ],
     "words of the program itself": [
         "RaftController/Commands/GrowReplicas.swift",
         "AdminHTTP/ConsolePages.swift", "ClusterExport/ClusterRows.swift",
-        "ClusterExport/SQLiteDatabase.swift", "AdminCommands/Produce/ProduceCommand.swift",
+        "ClusterExport/SQLiteDatabase.swift", "RecordCommands/Produce/ProduceCommand.swift",
     ],
     "topics that exist, whose names are ASCII": [
         "DMQClient/Administration/Admin+Replication.swift", "DMQClient/Consuming/", "DMQClient/Producing/",
@@ -66,7 +66,7 @@ func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
         /\b(?:Set\([\w.]+\(|Dictionary\(grouping: [\w.]+, by: )\\\.(?:key\.)?(?:topic|group|groupID|user)\)/
         .wordBoundaryKind(.simple)
     return files.filter { file in
-        modulesWithNames.contains(file.target ?? "")
+        (file.isOfBroker || modulesWithNames.contains(file.target ?? ""))
             && !exempt.contains { file.pathFromTarget?.hasPrefix($0) == true }
     }.flatMap { file in
         let allowed = file.target == "Coordinators" ? [] : valuesOfSettings
@@ -97,11 +97,12 @@ func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test(
         "such a table is found, and others are left alone",
         arguments: [
-            ("Broker", "var groups: [String: Group] = [:]", 1), ("Broker", "let ids: Set<String>", 1),
-            ("Coordinators", "var instances: [String: String]", 1), ("dmq", #"Set(all.map(\.topic))"#, 1),
-            ("dmq", #"Dictionary(grouping: commits, by: \.group)"#, 1),
-            ("Broker", "var settings: [String: String]", 0), ("Settings", "let names: Set<String>", 0),
-            ("dmq", #"NameSet(all.map(\.topic))"#, 0),
+            ("BrokerCore", "var groups: [String: Group] = [:]", 1), ("BrokerCore", "let ids: Set<String>", 1),
+            ("Coordinators", "var instances: [String: String]", 1),
+            ("DMQProgram", #"Set(all.map(\.topic))"#, 1),
+            ("DMQProgram", #"Dictionary(grouping: commits, by: \.group)"#, 1),
+            ("BrokerCore", "var settings: [String: String]", 0), ("Settings", "let names: Set<String>", 0),
+            ("DMQProgram", #"NameSet(all.map(\.topic))"#, 0),
         ])
     func findsKeys(module: String, text: String, count: Int) {
         #expect(

@@ -1,8 +1,8 @@
 import Testing
 
-/// The modules that can reach the files of logs.
+/// The modules that can reach the files of logs, beside those of the broker.
 private let storingTargets: Set<String?> = [
-    "LogStorage", "Replication", "RaftController", "RemoteLog", "Broker",
+    "LogStorage", "Replication", "RaftController", "RemoteLog",
 ]
 
 /// The files outside `LogStorage/Removal` that remove, rename or cut other things than segments and journals,
@@ -26,20 +26,22 @@ private let otherRemovals: [String: Int] = [
 func removalFaults(_ files: [ProjectFile]) -> [Fault] {
     let call =
         /[fF]ileSystem\??\.remove(?:Directory)?\(|\.rename\(|(?:[fF]ile\w*|\))\??\.truncate\(/
-    return files.filter { storingTargets.contains($0.target) && !$0.path.holds("/LogStorage/Removal/") }
-        .flatMap { file -> [Fault] in
-            let lines = file.code.indices.filter { number in
-                [".remove", ".rename", ".truncate"].contains(where: file.code[number].holds)
-                    && file.code[number].contains(call)
-            }
-            if lines.count <= otherRemovals[file.name] ?? 0 { return [] }
-            return lines.map {
-                Fault(
-                    path: file.path, line: $0 + 1,
-                    message: "use RecordRemoval for segments and journals; count other calls in otherRemovals"
-                )
-            }
+    return files.filter {
+        ($0.isOfBroker || storingTargets.contains($0.target)) && !$0.path.holds("/LogStorage/Removal/")
+    }
+    .flatMap { file -> [Fault] in
+        let lines = file.code.indices.filter { number in
+            [".remove", ".rename", ".truncate"].contains(where: file.code[number].holds)
+                && file.code[number].contains(call)
         }
+        if lines.count <= otherRemovals[file.name] ?? 0 { return [] }
+        return lines.map {
+            Fault(
+                path: file.path, line: $0 + 1,
+                message: "use RecordRemoval for segments and journals; count other calls in otherRemovals"
+            )
+        }
+    }
 }
 
 @Suite struct RecordRemovalTests {

@@ -1,4 +1,6 @@
 public import CommandLineKit
+public import CommandSupport
+internal import RecordCommands
 
 extension Subcommand {
     /// The flag of `dmq server` with which `dmq up` starts its nodes.

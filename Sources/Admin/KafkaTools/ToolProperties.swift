@@ -1,4 +1,4 @@
-import AdminCommands
+import CommandSupport
 import TextFormats
 
 /// Java properties from a file and from `NAME=VALUE` options, which take precedence.

@@ -1,3 +1,4 @@
+import DumpLogProgram
 import SystemIO
 
 ProcessExit.end(status: DumpCommand.run(Array(CommandLine.arguments.dropFirst())))

@@ -1,4 +1,5 @@
 import Base
+import DMQProgram
 import SystemIO
 
 CrashReport.install(Logger(component: "dmq", sink: StandardErrorLog()))

@@ -1,9 +1,13 @@
+// The initializers run once for each of several hundred settings. Inlining them would only cost build time.
+
 /// A setting of a broker, with the type of its value.
 public struct BrokerSetting<Value: SettingValue>: Sendable {
     public let descriptor: SettingDescriptor
     public var name: String { descriptor.name }
     public let defaultValue: Value
 
+    @inline(never)
+    @_semantics("optimize.sil.specialize.generic.never")
     init(
         _ name: String, default defaultValue: Value, _ bounds: SettingBounds = .any,
         _ unit: SettingUnit = .none, _ updateMode: UpdateMode = .readOnly, after earlier: [String] = [],
@@ -25,6 +29,8 @@ public struct TopicSetting<Value: SettingValue>: Sendable {
     let brokerDescriptors: [SettingDescriptor]
 
     /// - Parameter broker: the equivalent broker keys, highest precedence first; the last has the default.
+    @inline(never)
+    @_semantics("optimize.sil.specialize.generic.never")
     init(
         _ name: String, default defaultValue: Value, _ bounds: SettingBounds = .any,
         _ unit: SettingUnit = .none, broker: [SettingSynonym] = [], meaning: String

@@ -7,6 +7,8 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerMetrics
 
 /// A node on a simulated disk with topics, coordinators and a second broker, which the test plays. Its client
 /// gives up on requests that wait for the simulated clock.

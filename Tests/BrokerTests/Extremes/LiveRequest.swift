@@ -3,6 +3,7 @@ import RecordFormat
 import SimulationKit
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A request that a `BusyNode` accepts, so that a changed field gets past the checks of the others. `make`
 /// creates the group, transaction or session that it refers to.

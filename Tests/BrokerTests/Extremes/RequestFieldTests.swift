@@ -6,6 +6,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The fields come from the schemas and the APIs from `APITable`, so new ones are covered by themselves.
 @Suite("Extreme numbers in requests")

@@ -3,6 +3,7 @@ import Settings
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The settings come from the tables, so new ones are covered by themselves. A value may make the node
 /// useless, and it may be refused; it must not end the process.

@@ -6,6 +6,8 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerQueues
 
 @Suite struct ShareGroupTests {
     /// The first member of a queue that begins at the log's start, on a node of its own.

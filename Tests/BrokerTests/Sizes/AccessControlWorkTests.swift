@@ -4,6 +4,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import ClusterMetadata
 
 extension TestNode {

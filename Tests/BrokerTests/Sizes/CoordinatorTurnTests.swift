@@ -6,6 +6,8 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCoordinators
+@testable import BrokerCore
 
 @Suite struct CoordinatorTurnTests {
     @Test("coordinators load and expire their offsets over many turns")

@@ -6,6 +6,8 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCoordinators
+@testable import BrokerCore
 
 @Suite struct JoinTurnTests {
     @Test("a burst of joins takes many turns, and later requests do not overtake it")

@@ -6,6 +6,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Building a large response must cost its lane less than reading it costs the client.
 @Suite struct LargeResponseTests {

@@ -3,6 +3,8 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerMetrics
 
 @Suite("Health warns of limits")
 struct LimitWatchTests {

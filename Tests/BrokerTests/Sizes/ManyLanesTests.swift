@@ -5,6 +5,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite struct ManyLanesTests {
     @Test("lanes share the metadata")

@@ -8,6 +8,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite struct RoleTurnTests {
     private let removal = MetadataRecord.removeTopic(.init(topicID: ManyTopics.id(0)))

@@ -6,6 +6,8 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerMetrics
 
 @Suite struct ScrapeWorkTests {
     @Test("a scrape costs the lanes no work for each committed offset")

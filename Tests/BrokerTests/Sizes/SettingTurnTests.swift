@@ -5,6 +5,7 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite struct SettingTurnTests {
     @Test("a broker's setting reaches many topics over several turns, also if it changes again meanwhile")

@@ -5,6 +5,8 @@ import RecordFormat
 import Testing
 
 @testable import Broker
+@testable import BrokerCoordinators
+@testable import BrokerCore
 @testable import Coordinators
 
 @Suite struct TopicChangeWorkTests {

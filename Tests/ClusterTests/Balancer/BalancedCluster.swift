@@ -3,6 +3,8 @@ import KafkaProtocol
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerBalancer
+@testable import BrokerCore
 
 /// A simulated cluster of four brokers whose balancer is on. Checks each change of replicas that it makes.
 final class BalancedCluster {

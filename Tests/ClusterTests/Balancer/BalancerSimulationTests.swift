@@ -5,6 +5,7 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Each run ends with the checks of all simulations: nothing that was acknowledged is lost or repeated.
 @Suite("The balancer in a simulated cluster")

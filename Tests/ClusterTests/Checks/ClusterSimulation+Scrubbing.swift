@@ -1,6 +1,8 @@
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerIntegrity
 @testable import LogStorage
 
 extension SimulatedNode {

@@ -3,6 +3,7 @@ import ClusterMetadata
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A fault of one server that lasts until the simulation ends its faults. It leaves a connected majority and
 /// healthy in-sync replicas.

@@ -7,6 +7,7 @@ import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Replication
 
 /// A cluster of whole nodes on simulated disks, with clients, over a network that fails; all of it a function

@@ -4,6 +4,7 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Replication
 
 @Suite("Whole nodes under faults")

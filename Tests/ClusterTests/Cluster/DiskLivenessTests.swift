@@ -4,6 +4,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 extension LastingFault {
     private static let millisecond: UInt64 = 1_000_000

@@ -9,6 +9,7 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Transfers over long and thin links")
 struct DistanceTests {

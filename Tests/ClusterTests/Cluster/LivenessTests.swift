@@ -2,6 +2,7 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 extension ClusterSimulation {
     fileprivate func peers(of server: SimulatedServer) -> [Int32] {

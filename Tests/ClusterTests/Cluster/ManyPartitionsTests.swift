@@ -3,6 +3,7 @@ import KafkaProtocol
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite struct ManyPartitionsTests {
     @Test("replicas that get their roles over several turns keep their records through crashes and stops")

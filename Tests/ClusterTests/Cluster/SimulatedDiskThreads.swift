@@ -4,6 +4,7 @@ import SystemIO
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The threads of a node that wait for its disk, as events of the simulation.
 final class SimulatedDiskThreads: @unchecked Sendable {

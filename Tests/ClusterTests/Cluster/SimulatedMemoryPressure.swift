@@ -3,6 +3,7 @@ import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Transport
 
 /// Evicts pages of a node's disk, so that its reads wait for loads, and fails the simulation if a lane waits

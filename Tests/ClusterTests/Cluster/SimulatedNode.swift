@@ -8,6 +8,7 @@ import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Transport
 
 /// A node of the cluster: the `NodeAssembly` of a broker process, on a simulated disk, clock and network.

@@ -4,6 +4,8 @@ import RecordFormat
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerRelay
 @testable import Replication
 
 /// A bug in the messages of replication streams.

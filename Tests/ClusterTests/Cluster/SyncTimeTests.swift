@@ -8,6 +8,7 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 
 /// Lanes take no virtual time, so these figures are the waits of the design, and the same on any machine.

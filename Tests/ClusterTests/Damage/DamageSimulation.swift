@@ -4,6 +4,8 @@ import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerIntegrity
 @testable import LogStorage
 
 /// The records that damage may have taken from a server.

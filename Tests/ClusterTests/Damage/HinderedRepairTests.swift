@@ -7,6 +7,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 @testable import Transport
 

@@ -6,6 +6,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 @testable import Replication
 @testable import Transport

@@ -6,6 +6,8 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerIntegrity
 @testable import LogStorage
 @testable import Transport
 

@@ -9,6 +9,8 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerIntegrity
 
 /// Three simulated nodes that a test operates step by step. Node 1 is the preferred leader of all partitions.
 final class ScriptedCluster {

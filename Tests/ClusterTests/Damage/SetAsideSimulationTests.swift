@@ -5,6 +5,7 @@ import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 
 @Suite("Set-aside records in a cluster")

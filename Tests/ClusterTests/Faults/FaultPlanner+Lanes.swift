@@ -3,6 +3,7 @@ import LogStorage
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 
 // Partitions move between lanes all the time, so that other faults meet each step of a move.
 extension FaultPlanner {

@@ -7,6 +7,7 @@ import RecordFormat
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
 
 /// One of two simulated clusters, as a client sees it. Each call runs the simulation until it has an answer.
 struct ClusterSite {

@@ -4,6 +4,7 @@ import Mirror
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 @testable import Replication
 
 /// The usual simulated cluster with its clients and faults, and a second one that mirrors it. The second has

@@ -5,6 +5,7 @@ import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 
 /// A batch with a valid checksum in a file, an object or a response.

@@ -6,6 +6,7 @@ import RemoteLog
 import SimulationKit
 
 @testable import Broker
+@testable import BrokerCore
 @testable import LogStorage
 
 /// A topic with one partition, whose replicas are on the first nodes.

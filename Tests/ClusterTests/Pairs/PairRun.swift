@@ -7,6 +7,8 @@ import RecordFormat
 import SimulationKit
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerIntegrity
 
 /// One run of a pair: fills the topics, plays both events, lets the cluster heal, and checks its records.
 final class PairRun {

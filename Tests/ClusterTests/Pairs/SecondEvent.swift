@@ -7,6 +7,7 @@ import RecordFormat
 import SimulationKit
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The event that meets a `FileEvent` on node 1 before the cluster has dealt with it.
 enum SecondEvent: Equatable {

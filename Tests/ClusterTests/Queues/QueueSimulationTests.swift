@@ -3,6 +3,8 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerQueues
 
 /// What can be wrong with a queue. The raw value is part of the failure that must be found.
 enum PlantedQueueBug: String, CaseIterable {

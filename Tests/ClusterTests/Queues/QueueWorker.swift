@@ -3,6 +3,7 @@ import KafkaProtocol
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 
 /// A member of a share group that accepts, releases, rejects, renews and forgets records. After an error it
 /// tries any node, so that it also meets leaders which do not know yet that they are deposed.

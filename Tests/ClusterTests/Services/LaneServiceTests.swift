@@ -7,6 +7,8 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerQueues
 
 /// A service that the broker does not know: counts seconds, and tells the count to clients. It borrows an API
 /// of the queues, which the test leaves out.

@@ -3,6 +3,7 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Has the node on a server write records of `ClientHistory`, which the simulation checks at its end.
 private final class WritingServer {

@@ -9,6 +9,7 @@ import SimulationKit
 import SystemIO
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What an operator does to a `ShippedCluster`, in the steps of the manual.
 struct OperatorActions {

@@ -5,6 +5,7 @@ import RecordFormat
 import SimulationKit
 
 @testable import Broker
+@testable import BrokerCore
 
 /// The product as shipped: four brokers with default time-outs, the balancer and the scrubber. The seed draws
 /// the features in use, the faults, and what an operator does meanwhile.

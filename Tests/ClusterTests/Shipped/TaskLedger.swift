@@ -5,6 +5,7 @@ import Queues
 import RecordFormat
 
 @testable import Broker
+@testable import BrokerCore
 
 /// Writes numbered tasks to a topic, and works through them in a share group with default settings. It knows
 /// tasks by their numbers, because the operator's actions give their offsets to others.

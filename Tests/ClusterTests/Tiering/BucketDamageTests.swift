@@ -9,6 +9,8 @@ import Testing
 import Transport
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerTiering
 
 /// Every kind of object in a bucket with every kind of damage, in a simulated cluster.
 @Suite struct BucketDamageTests {

@@ -6,6 +6,8 @@ import RemoteLog
 import Settings
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerTiering
 
 /// A simulated cluster whose topic is tiered, and keeps next to nothing on its disks. Checks that
 ///

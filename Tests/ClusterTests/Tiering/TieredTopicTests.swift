@@ -7,6 +7,7 @@ import RemoteLog
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 /// What clients and operators see of a tiered topic, in a simulated cluster without faults.
 @Suite struct TieredTopicTests {

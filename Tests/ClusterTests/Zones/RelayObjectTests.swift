@@ -8,6 +8,8 @@ import SystemIO
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerRelay
 
 @Suite("Objects of replication")
 struct RelayObjectTests {

@@ -4,6 +4,7 @@ import SimulationSeeds
 import Testing
 
 @testable import Broker
+@testable import BrokerCore
 
 @Suite("Replication through the bucket")
 struct RelaySimulationTests {

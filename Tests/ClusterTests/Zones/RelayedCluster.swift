@@ -3,6 +3,8 @@ import ObjectStore
 import SimulationKit
 
 @testable import Broker
+@testable import BrokerCore
+@testable import BrokerRelay
 
 /// A simulated cluster whose topic is replicated through a bucket that is slow, refuses requests, loses
 /// objects and mixes them up. In the end the bucket must have nothing of the cluster, and all of others.

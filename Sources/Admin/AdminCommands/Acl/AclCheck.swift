@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import Security
 import Settings

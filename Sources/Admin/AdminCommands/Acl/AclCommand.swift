@@ -1,6 +1,7 @@
 import Base
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import Security
 internal import TextFormats
@@ -169,11 +170,8 @@ enum AclCommand {
     private static func write(
         _ entries: [AccessControlEntry], _ command: ParsedCommand, _ output: Output
     ) throws {
-        let sorted = entries.sorted {
-            ("\($0.principal)", AclArguments.text($0.pattern)) < (
-                "\($1.principal)", AclArguments.text($1.pattern)
-            )
-        }
+        let keys = entries.map { ("\($0.principal)", AclArguments.text($0.pattern)) }
+        let sorted = entries.indices.sorted { keys[$0] < keys[$1] }.map { entries[$0] }
         if command.flag("json") {
             for entry in sorted { try output.json { write(entry, to: &$0) } }
             return

@@ -2,6 +2,7 @@ internal import ClusterBackup
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import SystemIO
 internal import TextFormats

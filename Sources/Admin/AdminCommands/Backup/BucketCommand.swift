@@ -1,6 +1,7 @@
 internal import ClusterBackup
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 internal import ObjectStore
 import RecordFormat
 import SystemIO

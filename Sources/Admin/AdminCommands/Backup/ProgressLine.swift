@@ -1,4 +1,5 @@
 internal import ClusterBackup
+internal import CommandSupport
 internal import SystemIO
 internal import TextFormats
 

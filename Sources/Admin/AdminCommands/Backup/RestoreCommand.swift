@@ -2,7 +2,9 @@ internal import ClusterBackup
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
+internal import RecordCommands
 import SystemIO
 internal import TextFormats
 

@@ -1,6 +1,7 @@
 internal import AdminViews
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 
 /// `dmq cluster balance`: shows and steers the balancer. Without an option it changes nothing.

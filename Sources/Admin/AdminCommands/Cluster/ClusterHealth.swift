@@ -3,6 +3,7 @@ import Base
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 @_spi(Commands) import DMQClient
 internal import KafkaProtocol
 import RecordFormat

@@ -2,6 +2,7 @@ import Base
 internal import ClusterExport
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import SystemIO
 

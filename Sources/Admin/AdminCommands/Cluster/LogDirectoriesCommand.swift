@@ -1,5 +1,6 @@
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import SystemIO
 internal import TextFormats

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import RecordFormat
 import SystemIO

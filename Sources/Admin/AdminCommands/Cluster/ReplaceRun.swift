@@ -1,6 +1,7 @@
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import RecordFormat
 import SystemIO

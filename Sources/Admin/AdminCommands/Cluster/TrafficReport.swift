@@ -2,6 +2,7 @@ internal import AdminViews
 import Base
 internal import ClusterRules
 internal import CommandLineKit
+internal import CommandSupport
 internal import TextFormats
 
 /// The traffic between racks for people: the sum and what it lacks, tables, and the advice.

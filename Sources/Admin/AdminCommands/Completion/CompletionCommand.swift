@@ -1,5 +1,6 @@
 import Base
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import SystemIO
 

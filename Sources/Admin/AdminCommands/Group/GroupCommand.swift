@@ -1,6 +1,8 @@
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
+internal import RecordCommands
 import RecordFormat
 import SystemIO
 

@@ -2,6 +2,7 @@ import Base
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 import RecordFormat
 

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import CommandSupport
 import SystemIO
 
 /// `dmq help` and `dmq version`: the same as `--help` and `--version`. Also writes the manual pages.

@@ -1,3 +1,4 @@
+internal import CommandSupport
 import SystemIO
 
 /// The files with which `dmq chaos` tells nodes about faults of networks and disks.

@@ -1,4 +1,5 @@
 import Base
+internal import CommandSupport
 import SystemIO
 
 /// Runs the nodes of a local cluster as processes, and starts again those that are killed.

@@ -1,6 +1,7 @@
 import Base
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 internal import TextFormats
 

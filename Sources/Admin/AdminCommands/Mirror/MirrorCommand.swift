@@ -2,6 +2,7 @@ import Base
 internal import ClusterMetadata
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 internal import KafkaProtocol
 

@@ -2,6 +2,7 @@ internal import AdminViews
 import Base
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 internal import KafkaProtocol
 internal import Mirror
 import RecordFormat

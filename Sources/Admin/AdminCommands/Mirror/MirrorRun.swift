@@ -3,9 +3,11 @@ internal import ClusterMetadata
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 internal import KafkaProtocol
 internal import Mirror
+internal import RecordCommands
 import RecordFormat
 internal import TextFormats
 

@@ -1,8 +1,10 @@
 internal import Base
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 @_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
+internal import RecordCommands
 internal import RecordFormat
 internal import Settings
 internal import TextFormats
@@ -38,7 +40,8 @@ struct QueueCommand {
             QueueCreation.description,
             CommandDescription(name: "list", summary: "Lists the queues with their records by state."),
             CommandDescription(
-                name: "describe", summary: "Shows a queue's records, settings and problems.", arguments: .queueName,
+                name: "describe", summary: "Shows a queue's records, settings and problems.",
+                arguments: .queueName,
                 notes: ["dmq config set --group changes the settings."]),
             WorkCommand.description,
             DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,

@@ -1,8 +1,10 @@
 internal import Base
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 @_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
+internal import RecordCommands
 internal import RecordFormat
 internal import Settings
 internal import TextFormats

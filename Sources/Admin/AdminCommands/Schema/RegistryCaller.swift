@@ -1,3 +1,4 @@
+internal import CommandSupport
 import DMQClient
 internal import SchemaFormat
 internal import Schemas

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 
 /// `dmq schema`: the subjects and settings of the schema registry.

@@ -1,5 +1,6 @@
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 internal import SchemaFormat
 internal import Schemas
 internal import TextFormats

@@ -1,6 +1,7 @@
 import Base
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 internal import SchemaFormat
 internal import Schemas
 import SystemIO

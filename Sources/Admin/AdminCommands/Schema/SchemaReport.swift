@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import CommandSupport
 internal import SchemaFormat
 internal import Schemas
 internal import TextFormats

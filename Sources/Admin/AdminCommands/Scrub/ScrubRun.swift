@@ -3,6 +3,7 @@ import Base
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 internal import KafkaProtocol
 import SystemIO

@@ -1,6 +1,8 @@
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 @_spi(Commands) import DMQClient
+internal import RecordCommands
 internal import Settings
 import SystemIO
 

@@ -1,5 +1,6 @@
 internal import ClusterTools
 internal import CommandLineKit
+internal import CommandSupport
 import SystemIO
 
 /// `dmq tls`: certificates for tests and first steps with TLS.

@@ -1,4 +1,5 @@
 import Base
+internal import CommandSupport
 import SystemIO
 
 /// The files of `dmq tls make-test-certificates`.

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+internal import CommandSupport
 import DMQClient
 
 /// `dmq topic delete`.

@@ -1,5 +1,5 @@
-import AdminCommands
 import Base
+import CommandSupport
 @_spi(Commands) import DMQClient
 import SystemIO
 

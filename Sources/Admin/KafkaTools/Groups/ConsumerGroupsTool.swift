@@ -1,6 +1,6 @@
-import AdminCommands
 import Base
 import ClusterTools
+import CommandSupport
 import DMQClient
 import RecordFormat
 

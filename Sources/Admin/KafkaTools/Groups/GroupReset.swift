@@ -1,7 +1,7 @@
-import AdminCommands
 import Base
 import ClusterRules
 import ClusterTools
+import CommandSupport
 import DMQClient
 import RecordFormat
 import SystemIO

@@ -1,0 +1,73 @@
+internal import CommandSupport
+internal import RecordForm
+import SystemIO
+
+/// Looks ahead in the input of `dmq produce --from-json`, so that a missing partition or schema is known
+/// before records are written. It parses only the lines that name a new one.
+final class ImportSurvey {
+    private let lineImport: LineImport
+    private var seenHashes: Set<UInt64> = []
+    private(set) var needs = PartitionNeeds()
+
+    /// Decoded values may have fields of these names too.
+    private static let hashLimit = 100_000
+    private static let nameEnds = ["partition", "partitionCount", "keySchema", "valueSchema"].map {
+        ($0 + "\":").utf8.reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+    }
+
+    init(_ lineImport: LineImport) { self.lineImport = lineImport }
+
+    /// Reads a regular file, up to a line that is too long.
+    func look(at input: SequentialInput, from start: InputPlace, lineByteCount: Int) async throws {
+        let chunk = IOBuffer(byteCount: 1 << 20)
+        var splitter = RecordSplitter(delimiter: [0x0A], dropsCarriageReturns: true)
+        var text = InputText(isRaw: false, isText: true)
+        var place = start
+        while splitter.unfinishedByteCount <= lineByteCount {
+            let count = try input.read(into: chunk, 0..<chunk.byteCount)
+            if count == 0 {
+                text.finish { splitter.append($0) }
+            } else {
+                text.decodeBytes(chunk.bytes(0..<count)) { splitter.append($0) }
+            }
+            let lines = splitter.jsonLines(isAtEnd: count == 0)
+            try await look(at: lines, from: place)
+            place.line += lines.count
+            if count == 0 { return }
+        }
+    }
+
+    /// - Throws: `BadLine` for a schema. Lines that are no records are left to the import.
+    func look(at lines: [[UInt8]], from start: InputPlace) async throws {
+        for (index, line) in lines.enumerated() where hasNews(line) {
+            var place = start
+            place.line += index
+            for record in (try? LineImport.records(in: line)) ?? [] {
+                needs.add(record, at: place)
+                do {
+                    try await lineImport.check(record, at: place)
+                } catch {
+                    throw BadLine(place: place, reason: "\(error)")
+                }
+            }
+        }
+    }
+
+    /// Whether one of the fields has a text that it had in no line before.
+    private func hasNews(_ line: [UInt8]) -> Bool {
+        var (recent, isNew) = (UInt64(0), false)
+        var bytes = line.makeIterator()
+        while let byte = bytes.next() {
+            recent = recent << 8 | UInt64(byte)
+            guard byte == UInt8(ascii: ":"), Self.nameEnds.contains(recent) else { continue }
+            var (hash, isObject) = (recent, false)
+            while let byte = bytes.next(), byte != UInt8(ascii: "}"), isObject || byte != UInt8(ascii: ",") {
+                if byte == UInt8(ascii: "{") { isObject = true }
+                hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3
+            }
+            if seenHashes.count == Self.hashLimit { seenHashes = [] }
+            if seenHashes.insert(hash).inserted { isNew = true }
+        }
+        return isNew
+    }
+}

@@ -1,0 +1,83 @@
+package import ClusterMetadata
+package import Settings
+package import SystemIO
+package import Transport
+
+/// The limits of connections that the listeners of a node share.
+extension BrokerConfiguration {
+    /// The listeners of controllers, and the one between brokers if clients have another.
+    private var listenersOfNodes: Set<String> {
+        let isShared = listeners.count { !$0.isController } == 1
+        return Set(
+            listeners.filter { $0.isController || ($0.name == interBrokerListener && !isShared) }.map(\.name))
+    }
+
+    /// The addresses of the voters on other machines, if nodes come in at a listener that clients can fill.
+    /// At this machine's addresses, nodes cannot be told from local clients.
+    private func addressesOfOtherVoters(_ addresses: (String) -> [HostAddress]) -> Set<HostAddress> {
+        guard let interBrokerListener, !listenersOfNodes.contains(interBrokerListener) else { return [] }
+        // A broker that is no voter may share its machine with one.
+        let bound = listeners.map(\.bind).filter { !$0.isWildcard }
+        let asVoter = voters.filter { $0.nodeID == nodeID }.map(\.address)
+        let own = (bound + listeners.compactMap(\.advertised) + asVoter).flatMap {
+            addresses($0.isWildcard ? Machine.hostName : $0.host)
+        }
+        let all = voters.flatMap { addresses($0.address.host) }
+        return Set(all.filter { !$0.isLoopback }).subtracting(own)
+    }
+
+    /// The limits that follow from settings and from quotas of addresses.
+    /// - Parameters:
+    ///   - current: the node's settings, including those that are stored in the cluster.
+    ///   - addresses: the known addresses of a host; see `HostLimits`.
+    package func connectionLimits(
+        _ current: SettingValues, _ quotas: ClientQuotasImage, addresses: (String) -> [HostAddress]
+    ) -> ConnectionLimits.Settings {
+        var result = ConnectionLimits.Settings(
+            total: current[BrokerSettings.maximumConnections],
+            perAddress: current[BrokerSettings.maximumConnectionsPerAddress])
+        result.exemptListeners = listenersOfNodes
+        result.exemptAddresses = Set(current[BrokerSettings.exemptHosts].flatMap(addresses))
+        for limit in current[BrokerSettings.connectionLimits] {
+            for host in addresses(limit.host) { result.overrides[host] = limit.count }
+        }
+        let rate = current[BrokerSettings.maximumConnectionRate]
+        if rate < Int(Int32.max) { result.rate = Double(rate) }
+        // Without a limit no names are looked up.
+        if result.total < Int(Int32.max) || result.rate != nil {
+            result.nodeAddresses = addressesOfOtherVoters(addresses)
+        }
+        for (entity, values) in quotas.all {
+            guard let part = entity.part(ClientQuotaEntity.address),
+                let rate = values["connection_creation_rate"]
+            else { continue }
+            if let name = part.name {
+                if let host = HostAddress(name) { result.addressRates[host] = rate }
+            } else {
+                result.ratePerAddress = rate
+            }
+        }
+        return result
+    }
+
+    /// Replaces stored limits that admit no connection at all with the values from the node's own
+    /// configuration: no request could remove them again.
+    /// - Returns: the names of the settings that were replaced.
+    package func preventLockOut(_ limits: inout ConnectionLimits.Settings) -> [String] {
+        guard settings[BrokerSettings.exemptHosts].isEmpty else { return [] }
+        var replaced: [String] = []
+        let (total, perAddress) = (
+            BrokerSettings.maximumConnections, BrokerSettings.maximumConnectionsPerAddress
+        )
+        let hasOpenListener = interBrokerListener.map(limits.exemptListeners.contains) ?? true
+        if limits.total == 0, !hasOpenListener, settings[total] > 0 {
+            limits.total = settings[total]
+            replaced.append(total.descriptor.name)
+        }
+        if limits.perAddress == 0, limits.overrides.values.allSatisfy({ $0 == 0 }), settings[perAddress] > 0 {
+            limits.perAddress = settings[perAddress]
+            replaced.append(perAddress.descriptor.name)
+        }
+        return replaced
+    }
+}

@@ -1,0 +1,64 @@
+internal import KafkaProtocol
+internal import Security
+internal import Transport
+
+/// What the broker knows about a connection, kept in `Connection.context`.
+package final class ConnectionState {
+    private(set) var caller: Caller
+    /// It is not known yet whether the client reaches the advertised address, see `BootstrapWatch`.
+    var isWatched: Bool
+    /// The broker whose heartbeats arrive on this connection.
+    package var heartbeatBrokerID: Int32?
+    /// Identifies the connection in the share sessions that end with it.
+    package var shareNumber: Int?
+    /// The client has sent a Metadata request on this connection.
+    package var hasAskedForMetadata = false
+    /// Since when its responses lack leaders because this broker has stepped down, on the lane's clock.
+    package var lacksLeadersSince: UInt64?
+    /// The client library, as ApiVersions names it.
+    package var software: (name: String, version: String)?
+    /// What the telemetry service knows about the client.
+    package var clientInstance: AnyObject?
+    var rack = ClientRack()
+    var redirects = RedirectWatch()
+    var producer = SyncPolicy.Producer()
+    /// The leader's end of the replication streams that end with the connection.
+    var replicaFeed: (any TicketHolder)?
+    /// Nil on listeners without SASL.
+    let authentication: ConnectionAuthentication?
+    /// Requests pass the `AuthenticationGate`.
+    private(set) var isGuarded: Bool
+
+    /// - Parameter principals: of the client's certificate; a login with SASL replaces them.
+    init(
+        _ connection: Connection, openedAt time: UInt64, isWatched: Bool,
+        principals: (current: Principal, former: Principal?) = (.anonymous, nil),
+        _ authentication: ConnectionAuthentication? = nil
+    ) {
+        self.authentication = authentication
+        isGuarded = authentication != nil
+        caller = Caller(
+            principal: principals.current, formerPrincipal: principals.former, host: connection.peer.host,
+            clientID: "", connectionTime: time)
+        self.isWatched = isWatched
+        if let authentication { connection.limitFrames(byteCount: authentication.requestByteCount) }
+    }
+
+    /// The client has authenticated, or renewed its session.
+    func noteAuthentication(_ connection: Connection) {
+        guard let authentication, let principal = authentication.principal else { return }
+        connection.limitFrames(byteCount: authentication.requestByteCount)
+        isGuarded = authentication.mustWatchSession
+        caller = Caller(
+            principal: principal, formerPrincipal: authentication.formerPrincipal, host: caller.host,
+            clientID: caller.clientID, usesDelegationToken: authentication.usesDelegationToken,
+            connectionTime: caller.connectionTime)
+    }
+
+    /// The sender of a request on this connection.
+    func caller(of header: RequestHeader) -> Caller {
+        let clientID = header.clientID ?? ""
+        if clientID != caller.clientID { caller = caller.with(clientID: clientID) }
+        return caller
+    }
+}

@@ -1,0 +1,26 @@
+package import RecordFormat
+
+/// What the produce requests of one lane share. `RequestMemory` explains the spares.
+package final class ProduceService: LaneService {
+    package static let apis = ProduceHandler.served
+
+    var operations = Spares<ProduceOperation>(byteCount: RequestMemory.byteCount)
+    /// By the index of the lane that owns their partitions.
+    var batches: ContiguousArray<Spares<ProduceLaneBatch>>
+    /// For the transactional records that the partitions of this lane receive.
+    package let verifier: TransactionVerifier
+
+    package init(_ broker: BrokerLane) {
+        batches = RequestMemory.spares(forLanesOf: broker)
+        verifier = TransactionVerifier(broker.core) { asked, _, done in
+            done(asked.partitions.map { _ in .coordinatorNotAvailable })
+        }
+    }
+
+    package func holdsRecords(of partition: TopicPartition) -> Bool { verifier.isPending(partition) }
+
+    package func close() {
+        operations = Spares(byteCount: 0)
+        for lane in batches.indices { batches[lane] = Spares(byteCount: 0) }
+    }
+}

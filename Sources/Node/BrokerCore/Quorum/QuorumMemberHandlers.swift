@@ -1,0 +1,56 @@
+internal import KafkaProtocol
+internal import RaftController
+internal import RecordFormat
+
+/// Requests between members of the metadata quorum (KIP-595, KIP-630, KIP-996).
+package enum QuorumMemberHandlers {
+    package static let served = [
+        ServedAPI(VoteRequest.versions, .cluster(.clusterAction), .duringStart) {
+            (request: VoteRequest, context) in answer(.vote(request), context)
+        },
+        ServedAPI(BeginQuorumEpochRequest.versions, .cluster(.clusterAction), .duringStart) {
+            (request: BeginQuorumEpochRequest, context) in
+            answer(.beginQuorumEpoch(request), context)
+        },
+        ServedAPI(EndQuorumEpochRequest.versions, .cluster(.clusterAction), .duringStart) {
+            (request: EndQuorumEpochRequest, context) in
+            answer(.endQuorumEpoch(request), context)
+        },
+        ServedAPI(FetchSnapshotRequest.versions, .cluster(.clusterAction), .duringStart) {
+            (request: FetchSnapshotRequest, context) in
+            answer(.fetchSnapshot(request), context)
+        },
+    ]
+
+    /// Whether a fetch is for the metadata log, which the quorum serves and no replica.
+    static func isOfMetadata(_ request: FlatFetchRequest) -> Bool {
+        request.topics.count == 1
+            && (request.topics[0].topicID == .clusterMetadata
+                || request.topics[0].name == MetadataLog.topic)
+    }
+
+    /// Has this node's controller answer.
+    static func answer(_ request: QuorumRequest, _ context: RequestContext) {
+        let (lane, listener) = (context.core.lane, context.listener)
+        context.broker.controller.perform { host in
+            guard let host else {
+                lane.perform { context.connection.close(because: "the node is shutting down") }
+                return
+            }
+            host.meetOthers()
+            host.controller.endpoint.answer(request, listener: listener) { response in
+                lane.perform { respond(response, context) }
+            }
+        }
+    }
+
+    private static func respond(_ response: QuorumResponse, _ context: RequestContext) {
+        switch response {
+        case .vote(let body): context.respond(body)
+        case .beginQuorumEpoch(let body): context.respond(body)
+        case .endQuorumEpoch(let body): context.respond(body)
+        case .fetch(let body): context.respond(body)
+        case .fetchSnapshot(let body): context.respond(body)
+        }
+    }
+}

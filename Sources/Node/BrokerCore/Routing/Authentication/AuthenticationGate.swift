@@ -1,0 +1,238 @@
+internal import Base
+internal import KafkaProtocol
+internal import Security
+internal import SystemIO
+internal import Transport
+
+/// Takes the requests of connections that are not authenticated, or whose session can end. On one lane, for
+/// one listener.
+package final class AuthenticationGate {
+    /// What the gates of all lanes share.
+    package struct Shared: Sendable {
+        package let users = ScramUsers()
+        let limiter = LoginLimiter()
+        package let keys = TokenKeyLoader()
+
+        package init() {}
+    }
+
+    private let broker: BrokerLane
+    private let listener: String
+    private let shared: Shared
+
+    init(_ broker: BrokerLane, listener: String, _ shared: Shared) {
+        self.broker = broker
+        self.listener = listener
+        self.shared = shared
+    }
+
+    private var now: UInt64 { broker.core.lane.now }
+
+    /// - Returns: whether the request is to be served as usual; otherwise it is dealt with.
+    func admits(_ frame: BufferSlice, _ ticket: ResponseTicket, _ state: ConnectionState) -> Bool {
+        guard let authentication = state.authentication else { return true }
+        if frame.byteCount > authentication.requestByteCount {
+            close(ticket, "a request of \(frame.byteCount) bytes before authentication")
+            return false
+        }
+        if authentication.phase == .exchangingFrames {
+            let token = [UInt8](copying: frame.bytes)
+            afterLoadingKeys(for: token, ticket, authentication) { [self] in
+                takeFrame(token, ticket, state, authentication)
+            }
+            return false
+        }
+        // The router refuses what it cannot parse.
+        guard let parsed = try? RequestFrame(parsing: frame.bytes) else { return true }
+        let context = RequestContext(
+            broker: broker, listener: listener, caller: state.caller(of: parsed.header),
+            header: parsed.header, ticket: ticket, byteCount: frame.byteCount)
+        let input = ConnectionAuthentication.Input(parsed.apiKey)
+        do throws(ProtocolError) {
+            switch authentication.reaction(to: input, now: now) {
+            case .serve:
+                if input == .versions, APIVersionsRequest.versions.contains(parsed.header.apiVersion) {
+                    authentication.noteVersions()
+                }
+                return true
+            case .begin: begin(try decode(parsed, frame), context, authentication)
+            case .takeToken:
+                let request: SaslAuthenticateRequest = try decode(parsed, frame)
+                afterLoadingKeys(for: request.authBytes, ticket, authentication) { [self] in
+                    takeToken(request, context, state, authentication)
+                }
+            case .refuse: refuse(input, context, authentication)
+            case .close:
+                let isOver = authentication.phase == .authenticated
+                close(
+                    ticket, isOver ? "the session has ended" : "\(parsed.header.name) before authentication")
+            }
+        } catch {
+            close(ticket, "\(error)")
+        }
+        return false
+    }
+
+    /// Requests for authentication have no long lists.
+    private static let elementCount = 100
+
+    private func decode<Request: RequestMessage>(
+        _ parsed: RequestFrame, _ frame: BufferSlice
+    ) throws(ProtocolError) -> Request {
+        try parsed.decode(Request.self, from: frame.bytes, maximumElementCount: Self.elementCount)
+    }
+
+    private func begin(
+        _ request: SaslHandshakeRequest, _ context: RequestContext, _ authentication: ConnectionAuthentication
+    ) {
+        guard shared.limiter.admits(context.caller.host) else {
+            return close(context.ticket, "too many failed logins from this address")
+        }
+        let (users, core) = (shared.users, broker.core)
+        let clock = core.lane.timeSource
+        let isKnown = authentication.begin(request.mechanism, version: context.version, now: now) {
+            mechanism, listener in
+            switch mechanism {
+            case .plain: return PlainServer(passwords: listener.users)
+            case .scram(let scram):
+                return ScramServer(
+                    scram,
+                    lookUpToken: {
+                        core.configuration.security.delegationTokens?.login(
+                            $0, scram, core.metadata.credentials, now: clock.wallClockMilliseconds())
+                    }, lookUp: { users.lookUp($0, scram, core) })
+            case .bearer:
+                guard let tokens = listener.tokens else { invariantFailed("OAUTHBEARER without keys") }
+                return BearerServer(tokens) { clock.wallClockMilliseconds() }
+            }
+        }
+        let names = authentication.mechanismNames
+        if isKnown { return context.respond(SaslHandshakeResponse(mechanisms: names)) }
+        fail(context.ticket, SaslFailure("the listener does not have the client's mechanism")) {
+            context.respond(
+                SaslHandshakeResponse(errorCode: .unsupportedSaslMechanism, mechanisms: names))
+        }
+    }
+
+    /// Goes on when the keys are known that a client's token is checked with; for most logins at once.
+    private func afterLoadingKeys(
+        for token: [UInt8], _ ticket: ResponseTicket, _ authentication: ConnectionAuthentication,
+        _ goOn: @escaping () -> Void
+    ) {
+        if let mechanism = authentication.scramMechanism, let tokenID = newDelegationToken(token, mechanism) {
+            let secrets = broker.core.configuration.security.delegationTokens
+            let isTaken = shared.keys.perform({ secrets?.derive(tokenID, mechanism) }, broker.core) {
+                if !ticket.connection.isClosed { goOn() }
+            }
+            if !isTaken { goOn() }
+            return
+        }
+        guard let verifier = authentication.tokens else { return goOn() }
+        let demand = verifier.demand(of: token, now: now)
+        if demand == .none { return goOn() }
+        let waits = demand == .loadAndWait
+        let isTaken = shared.keys.load(verifier, for: token, broker.core) {
+            if waits && !ticket.connection.isClosed { goOn() }
+        }
+        if !waits || !isTaken { goOn() }
+    }
+
+    /// The delegation token that a client logs in with, if its credential has to be derived first.
+    private func newDelegationToken(_ token: [UInt8], _ mechanism: ScramMechanism) -> String? {
+        guard let secrets = broker.core.configuration.security.delegationTokens,
+            let tokenID = ScramServer.delegationTokenID(in: token),
+            broker.core.metadata.credentials.delegationToken(tokenID) != nil,
+            secrets.needsCredential(tokenID, mechanism)
+        else { return nil }
+        return tokenID
+    }
+
+    private func takeToken(
+        _ request: SaslAuthenticateRequest, _ context: RequestContext, _ state: ConnectionState,
+        _ authentication: ConnectionAuthentication
+    ) {
+        do throws(SaslFailure) {
+            let answer = try authentication.evaluateToken(request.authBytes, now: now)
+            if answer.milliseconds != nil { state.noteAuthentication(context.connection) }
+            context.respond(
+                SaslAuthenticateResponse(
+                    errorMessage: nil, authBytes: answer.token,
+                    sessionLifetimeMilliseconds: answer.milliseconds ?? 0))
+        } catch {
+            fail(context.ticket, error) {
+                context.respond(
+                    SaslAuthenticateResponse(
+                        errorCode: .saslAuthenticationFailed, errorMessage: error.message))
+            }
+        }
+    }
+
+    /// A token after version 0 of SaslHandshake, which has no way to say that it is wrong.
+    private func takeFrame(
+        _ token: [UInt8], _ ticket: ResponseTicket, _ state: ConnectionState,
+        _ authentication: ConnectionAuthentication
+    ) {
+        do throws(SaslFailure) {
+            let answer = try authentication.evaluateToken(token, now: now)
+            if answer.milliseconds != nil { state.noteAuthentication(ticket.connection) }
+            ticket.complete(copying: answer.token.span.bytes)
+        } catch {
+            fail(ticket, error) {
+                guard !error.challenge.isEmpty else {
+                    return ticket.connection.close(because: "authentication failed")
+                }
+                ticket.complete(copying: error.challenge.span.bytes)
+            }
+        }
+    }
+
+    /// Answers a request that must not come during the exchange of tokens with ILLEGAL_SASL_STATE.
+    private func refuse(
+        _ input: ConnectionAuthentication.Input, _ context: RequestContext,
+        _ authentication: ConnectionAuthentication
+    ) {
+        authentication.end()
+        fail(context.ticket, SaslFailure("\(context.header.name) came in the middle of a login")) {
+            if input == .versions {
+                context.respond(APIVersionsResponse(errorCode: .illegalSaslState, apiKeys: []))
+            } else {
+                context.respond(SaslHandshakeResponse(errorCode: .illegalSaslState))
+            }
+        }
+    }
+
+    /// Answers after a while, and reads nothing meanwhile. The connection then stays open for a moment: some
+    /// clients drop an answer that comes together with the end of the connection.
+    private func fail(_ ticket: ResponseTicket, _ failure: SaslFailure, _ answer: @escaping () -> Void) {
+        let (connection, limiter, lane) = (ticket.connection, shared.limiter, broker.core.lane)
+        let host = connection.peer.host
+        logFailure(connection, failure.reason)
+        let delay = limiter.noteFailure(
+            of: host, milliseconds: broker.core.configuration.security.failureMilliseconds, now: now)
+        connection.pauseReading(milliseconds: delay)
+        lane.schedule(afterMilliseconds: delay) {
+            limiter.noteAnswer(to: host)
+            if connection.isClosed { return }
+            answer()
+            lane.schedule(afterMilliseconds: Self.farewellMilliseconds) {
+                connection.close(because: "authentication failed")
+            }
+        }
+    }
+
+    /// How long a client may take to close a connection on which it has failed to authenticate.
+    private static let farewellMilliseconds: Int64 = 1_000
+
+    private func close(_ ticket: ResponseTicket, _ reason: String) {
+        logFailure(ticket.connection, reason)
+        ticket.connection.close(because: reason)
+    }
+
+    private func logFailure(_ connection: Connection, _ reason: String) {
+        broker.refusals.write(
+            .warn, "authentication failed", now: now,
+            [
+                LogField("peer", connection.peer), LogField("listener", listener), LogField("reason", reason),
+            ])
+    }
+}

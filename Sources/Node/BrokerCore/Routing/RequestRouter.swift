@@ -1,0 +1,217 @@
+internal import Base
+internal import KafkaProtocol
+internal import Security
+internal import Settings
+internal import SystemIO
+internal import Transport
+
+/// Takes the frames of one listener on one lane and passes them to the handlers in `APITable`.
+///
+/// A request is rejected here, in this order, if its header cannot be parsed, if its API or version is not
+/// served, or while the node starts. Clients could misread any answer, so the connection is closed with a
+/// line in the log. Permissions are checked when the request is decoded, see `AccessRule`.
+package final class RequestRouter: FrameHandler, @unchecked Sendable {
+    // @unchecked: called on its lane only.
+
+    private let broker: BrokerLane
+    private let core: LaneCore
+    private let apis: APITable
+    /// Samples requests for traces; nil without a collector.
+    private let tracer: (any RequestTracer)?
+    private let listener: String
+    /// The address that clients are told, if one is set; clients are watched for whether they reach it.
+    private let advertised: HostAndPort?
+    /// On the first lane.
+    private let bootstrapWatch: BootstrapWatch
+    private let gate: AuthenticationGate
+
+    package init(
+        broker: BrokerLane, listener: String, bootstrapWatch: BootstrapWatch,
+        _ authentication: AuthenticationGate.Shared = AuthenticationGate.Shared()
+    ) {
+        gate = AuthenticationGate(broker, listener: listener, authentication)
+        self.broker = broker
+        core = broker.core
+        apis = broker.siblings.apis
+        tracer = broker.hooks.tracer
+        self.listener = listener
+        self.bootstrapWatch = bootstrapWatch
+        advertised = core.configuration.advertised.first { $0.name == listener }?.address
+    }
+
+    func connectionOpened(_ connection: Connection) {
+        connection.context = ConnectionState(
+            connection, openedAt: core.lane.timeSource.monotonicNanoseconds(),
+            isWatched: advertised != nil && !connection.isWithinProcess,
+            principals: principals(of: connection), authentication(of: connection))
+    }
+
+    /// Of a client with a certificate, which the transport has verified.
+    private func principals(of connection: Connection) -> (current: Principal, former: Principal?) {
+        guard let subject = connection.peerSubject,
+            let tls = core.configuration.security.tls.listeners[listener]
+        else { return (.anonymous, nil) }
+        if let found = tls.principals.principals(for: subject) { return found }
+        broker.refusals.write(
+            .warn, "no principal for a certificate", now: core.lane.now,
+            [
+                LogField("peer", connection.peer), LogField("subject", subject),
+                LogField("setting", "ssl.principal.mapping.rules"),
+            ])
+        connection.close(because: "no principal for the certificate of \(subject)")
+        return (.anonymous, nil)
+    }
+
+    /// Requests over HTTP may authenticate on every listener, and have to where Kafka clients do.
+    private func authentication(of connection: Connection) -> ConnectionAuthentication? {
+        let sasl = core.configuration.security.listeners[listener]
+        if connection.isWithinProcess {
+            let tokens = core.configuration.security.tokens[listener]
+            return ConnectionAuthentication(.withinProcess(of: sasl, tokens), isOptional: sasl == nil)
+        }
+        return sasl.map { ConnectionAuthentication($0) }
+    }
+
+    /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
+    func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
+        (connection.context as? ConnectionState)?.replicaFeed?.connectionEnded()
+        if let number = (connection.context as? ConnectionState)?.shareNumber {
+            broker.hooks.queues?.connectionClosed(number)
+        }
+        guard let brokerID = (connection.context as? ConnectionState)?.heartbeatBrokerID else { return }
+        broker.controller.perform { $0?.fencing.probe(brokerID) }
+    }
+
+    func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket) {
+        guard let state = ticket.connection.context as? ConnectionState else {
+            invariantFailed("a frame of a connection that was not opened")
+        }
+        if state.isGuarded, !gate.admits(frame, ticket, state) { return }
+        let parsed: RequestFrame
+        do {
+            parsed = try RequestFrame(parsing: frame.bytes, names: broker.memory.names)
+        } catch {
+            return refuse(ticket, nil, "its header cannot be parsed: \(error)")
+        }
+        let caller = state.caller(of: parsed.header)
+        let api = apis[parsed.header.rawAPIKey]
+        if state.isWatched { watch(state, ticket.connection, parsed.header, api) }
+        if let node = caller.nodeID, core.peers.ignoredNodes.contains(node) {
+            return ignore(ticket, of: node)
+        }
+        guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
+        let context = RequestContext.make(
+            broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
+            byteCount: frame.byteCount, span: tracer?.beginSpan(for: caller))
+        if caller.nodeID != nil, ticket.connection.peerKind == .client, context.isFromNode {
+            ticket.connection.noteNode()
+        }
+        core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)
+        guard api.versions.contains(parsed.header.apiVersion) else {
+            if api.key == .apiVersions { return APIVersionsHandler.answerUnsupported(context) }
+            return refuse(
+                ticket, parsed.header,
+                "versions \(api.versions.lowerBound) to \(api.versions.upperBound) are served")
+        }
+        if !broker.hasBegun, !api.traits.contains(.duringStart) {
+            return refuse(ticket, parsed.header, "the node is starting")
+        }
+        if api.traits.contains(.namesKeystores), let change = SettingsChange(frame, parsed, context) {
+            if RootLogger.isOnlySubject(of: change.request) { return serve(api, frame, parsed, context) }
+            if let problem = change.cordonProblem { return change.refuse(problem) }
+            if let stores = KeystoreChange(change) {
+                return stores.validate { [self] in forwardOrServe(api, frame, parsed, context) }
+            }
+        }
+        // Produce requests and small fetches are too frequent to be timed.
+        if api.key == .produce || api.key == .fetch && frame.byteCount <= Self.untimedByteCount {
+            return forwardOrServe(api, frame, parsed, context)
+        }
+        core.lane.attribute(to: "\(parsed.header.name) from \(ticket.connection.peer)") {
+            forwardOrServe(api, frame, parsed, context)
+        }
+    }
+
+    private static let untimedByteCount = 16 << 10
+
+    private func forwardOrServe(
+        _ api: ServedAPI, _ frame: BufferSlice, _ parsed: RequestFrame, _ context: RequestContext
+    ) {
+        if core.quorum.isControllerElsewhere, api.traits.contains(.controller),
+            !Self.findsControllerItself(api.key, context)
+        {
+            let request = ForwardedRequest(frame, context) { [self] in serve(api, frame, parsed, context) }
+            return request.start()
+        }
+        serve(api, frame, parsed, context)
+    }
+
+    /// Whether a request is not forwarded. A broker of Kafka, whose client ID is its node ID, looks for the
+    /// active controller only after NOT_CONTROLLER.
+    private static func findsControllerItself(_ api: WireAPI, _ context: RequestContext) -> Bool {
+        (api == .brokerHeartbeat || api == .brokerRegistration) && Int32(context.caller.clientID) != nil
+    }
+
+    /// Leaves the request of a node that is cut off unanswered. Later responses would wait behind it,
+    /// so the connection is closed when the sender has long noticed the silence.
+    private func ignore(_ ticket: ResponseTicket, of node: Int32) {
+        let connection = ticket.connection
+        core.lane.schedule(afterMilliseconds: Self.silenceMilliseconds) {
+            connection.close(because: "node \(node) is cut off")
+        }
+    }
+
+    private static let silenceMilliseconds: Int64 = 10_000
+
+    private func serve(
+        _ api: ServedAPI, _ frame: BufferSlice, _ parsed: RequestFrame, _ context: RequestContext
+    ) {
+        var context = context
+        // Before the next request is taken up: a client over its quota waits, however many are on their way.
+        if api.key == .produce && broker.quotas.isActive { context = context.countingProduced() }
+        let began = broker.quotas.beginWork()
+        do throws(ProtocolError) {
+            try api.handle(context, frame, parsed)
+        } catch {
+            var reason = "\(error)"
+            if case .tooManyElementsInAll = error.reason {
+                reason += "; \(BrokerSettings.requestElements.name) allows no more"
+            }
+            refuse(context.ticket, parsed.header, reason)
+        }
+        broker.quotas.endWork(began, context.caller)
+    }
+
+    private func watch(
+        _ state: ConnectionState, _ connection: Connection, _ header: RequestHeader, _ api: ServedAPI?
+    ) {
+        let client = BootstrapWatch.Client(host: state.caller.host, clientID: state.caller.clientID)
+        let (bootstrapWatch, now) = (bootstrapWatch, core.lane.now)
+        // Only clients that have found the leader of a partition send other requests.
+        guard api?.traits.contains(.anyBroker) ?? true else {
+            state.isWatched = false
+            broker.siblings.first.perform { _ in bootstrapWatch.noteArrival(client, now: now) }
+            return
+        }
+        guard header.apiKey == .metadata, let advertised, let used = connection.localAddress else { return }
+        if advertised.description == used.description {
+            state.isWatched = false
+            return
+        }
+        let listener = listener
+        broker.siblings.first.perform { _ in
+            bootstrapWatch.noteMetadata(
+                client, listener: listener, advertised: advertised.description, used: used, now: now)
+        }
+    }
+
+    private func refuse(_ ticket: ResponseTicket, _ header: RequestHeader?, _ reason: String) {
+        broker.refusals.write(
+            .warn, "request refused, connection closed", now: core.lane.now,
+            [
+                LogField("peer", ticket.connection.peer), LogField("client", header?.clientID ?? ""),
+                LogField("request", header?.name ?? "unknown"), LogField("reason", reason),
+            ])
+        ticket.connection.close(because: reason)
+    }
+}

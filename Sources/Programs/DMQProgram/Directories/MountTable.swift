@@ -1,0 +1,30 @@
+internal import CommandSupport
+
+/// The mount points of a table in the format of fstab.
+struct MountTable {
+    /// Absolute paths, without the root.
+    let points: [String]
+
+    /// The file systems that are mounted now.
+    static var current: MountTable? { MountTable(path: "/proc/self/mounts") }
+
+    init(_ text: String) {
+        points = text.split(separator: "\n").compactMap { line in
+            let fields = line.split(whereSeparator: \.isWhitespace)
+            guard fields.count >= 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/") else { return nil }
+            let parts = fields[1].replacing("\\040", with: " ").split(separator: "/")
+            return parts.isEmpty ? nil : "/" + parts.joined(separator: "/")
+        }
+    }
+
+    init?(path: String) {
+        guard let bytes = try? SmallFile.read(path) else { return nil }
+        self.init(String(decoding: bytes, as: UTF8.self))
+    }
+
+    /// The mount points at `path` and above it.
+    func points(above path: String) -> [String] {
+        let parts = path.split(separator: "/")
+        return points.filter { parts.starts(with: $0.split(separator: "/")) }
+    }
+}

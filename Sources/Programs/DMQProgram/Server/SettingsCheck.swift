@@ -1,0 +1,52 @@
+import Base
+import Broker
+internal import CommandSupport
+import Settings
+
+/// `dmq server --check`: everything that is wrong or without effect in the settings, without a start.
+enum SettingsCheck {
+    /// - Returns: the exit status, 1 where something is most likely a mistake.
+    static func run(_ settings: ServerSettings) throws -> Int32 {
+        let review = settings.review()
+        var errors = settings.errors + review.errors
+        var mistakes = review.warnings.filter(\.isMistake).map(\.description)
+        var places: [String] = []
+        if errors.isEmpty {
+            do throws(SettingErrors) {
+                let configuration = try settings.plan(review.values)
+                places = settings.directoryWarnings(configuration)
+                if settings.history.hasRun {
+                    mistakes += configuration.unmetSafeguards
+                } else {
+                    errors = configuration.unmetSafeguards.map { .conflict($0) }
+                }
+            } catch {
+                errors = error.errors
+            }
+        }
+        let ignored = review.warnings.filter { !$0.isMistake }
+        let output = Output()
+        if let path = settings.mountedPath { try output.line("mounted file: \(path)") }
+        for error in errors { try output.line("error: \(error)") }
+        for warning in mistakes { try output.line("mistake: \(warning)") }
+        for variable in settings.environment.taken {
+            try output.line("environment: \(variable.key)=\(variable.shownValue) from \(variable.name)")
+        }
+        for note in settings.notes + settings.environment.warnings + places {
+            try output.line("note: \(note)")
+        }
+        for warning in ignored { try output.line("note: \(warning)") }
+        let isValid = errors.isEmpty && mistakes.isEmpty
+        try output.line(
+            isValid
+                ? "the settings are valid"
+                : "\(count(errors.count, "error")), \(count(mistakes.count, "mistake")); a broker "
+                    + (errors.isEmpty ? "starts all the same" : "does not start"))
+        try output.flush()
+        return isValid ? 0 : 1
+    }
+
+    private static func count(_ number: Int, _ noun: String) -> String {
+        "\(number) \(noun)\(number == 1 ? "" : "s")"
+    }
+}

@@ -1,0 +1,214 @@
+internal import Base
+internal import BrokerCore
+internal import ClusterMetadata
+internal import Coordinators
+internal import KafkaProtocol
+internal import Queues
+internal import RecordFormat
+internal import Security
+
+/// DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets. The group's coordinator
+/// knows its topics, and passes each partition on to its share coordinator.
+enum ShareOffsetHandlers {
+    static let served = [
+        ServedAPI(0...1, .group(.describe)) { (request: DescribeShareGroupOffsetsRequest, context) in
+            let asLeader =
+                QueueLeaderQuestionField.isPresent(in: request.unknownTaggedFields)
+                && context.allowsOnCluster(.clusterAction)
+            gatherAnswers(to: request.groups) { group, done in
+                describe(group, asLeader: asLeader, context, done)
+            } done: {
+                context.respond(DescribeShareGroupOffsetsResponse(groups: $0))
+            }
+        },
+        ServedAPI(0...0, .group(.read)) { (request: AlterShareGroupOffsetsRequest, context) in
+            alter(request, context)
+        },
+        ServedAPI(0...0, .group(.delete)) { (request: DeleteShareGroupOffsetsRequest, context) in
+            delete(request, context)
+        },
+    ]
+
+    private static func ask(
+        _ action: ShareTopicsAction, of group: String, _ context: RequestContext,
+        done: @escaping (ShareTopics) -> Void
+    ) {
+        QueueOffsets(broker: context.broker, group: group).ask(action, done: done)
+    }
+
+    // MARK: Describing
+
+    private typealias AskedTopic = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestTopic
+    private typealias DescribedTopic = DescribeShareGroupOffsetsResponse
+        .DescribeShareGroupOffsetsResponseTopic
+
+    private static func describe(
+        _ group: DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup, asLeader: Bool,
+        _ context: RequestContext,
+        _ done: @escaping (DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup) -> Void
+    ) {
+        let id = group.groupID
+        func answer(_ topics: [AskedTopic], pending: [PartitionID] = []) {
+            let inspector = QueueInspector(broker: context.broker, group: id, pending: Set(pending))
+            gatherAnswers(to: topics) {
+                describe($0, inspector, asLeader: asLeader, context, $1)
+            } done: {
+                done(.init(groupID: id, topics: $0))
+            }
+        }
+        if asLeader { return answer(group.topics ?? []) }
+        if let refusal = QueueService.refusal(.describe, group: id, context) {
+            return done(.init(groupID: id, errorCode: refusal.code, errorMessage: refusal.message))
+        }
+        QueueOffsets(broker: context.broker, group: id).topics { known in
+            // As in Kafka, an unknown group is one without offsets.
+            guard known.code == .none || known.code == .groupIDNotFound else {
+                return done(.init(groupID: id, errorCode: known.code, errorMessage: known.code.message))
+            }
+            let visible = known.topics.filter { context.allows(.describe, .topic, $0.name, isNoted: false) }
+            answer(
+                group.topics
+                    ?? visible.map {
+                        AskedTopic(topicName: $0.name, partitions: Array(0..<$0.partitionCount))
+                    }, pending: known.added)
+        }
+    }
+
+    private static func describe(
+        _ topic: AskedTopic, _ inspector: QueueInspector, asLeader: Bool, _ context: RequestContext,
+        _ done: @escaping (DescribedTopic) -> Void
+    ) {
+        let name = topic.topicName
+        guard asLeader || context.allows(.describe, .topic, name) else {
+            return done(
+                DescribedTopic(
+                    topicName: name, partitions: topic.partitions.map { .init($0, .topicAuthorizationFailed) }
+                ))
+        }
+        let maySeeProblems = context.allows(.describeConfigurations, .group, inspector.group, isNoted: false)
+        let mayReadKeys = context.allows(.read, .topic, name, isNoted: false)
+        gatherAnswers(to: topic.partitions) { (index, done: @escaping (QueueInspector.Position) -> Void) in
+            let partition = TopicPartition(topic: name, partition: index)
+            if asLeader { return inspector.askHere(about: partition, done: done) }
+            inspector.position(in: partition) { position in
+                var position = position
+                if !mayReadKeys { position.unknownTaggedFields.removeAll { $0.tag == BlockingKeyField.tag } }
+                if !maySeeProblems {
+                    position.unknownTaggedFields.removeAll { $0.tag == QueueProblemField.tag }
+                }
+                done(position)
+            }
+        } done: {
+            done(
+                DescribedTopic(
+                    topicName: name, topicID: context.core.metadata.topics.id(named: name) ?? .none,
+                    partitions: $0))
+        }
+    }
+
+    // MARK: Altering
+
+    private static func alter(_ request: AlterShareGroupOffsetsRequest, _ context: RequestContext) {
+        let group = request.groupID
+        func refuse(_ refusal: QueueRefusal) {
+            context.respond(
+                AlterShareGroupOffsetsResponse(errorCode: refusal.code, errorMessage: refusal.message))
+        }
+        if let refusal = QueueService.refusal(.read, group: group, context) { return refuse(refusal) }
+        let names = request.topics.map(\.topicName).filter {
+            context.allows(.read, .topic, $0, isNoted: false)
+        }
+        let action = ShareTopicsAction.add(
+            names.compactMap { context.core.metadata.topics.id(named: $0) },
+            as: DespiteMembersField.isPresent(in: request.unknownTaggedFields) ? .purge : .reset)
+        ask(action, of: group, context) { known in
+            context.noteOffsets(of: group, in: names, .read, known.code)
+            guard known.code == .none else { return refuse(QueueRefusal(known.code)) }
+            gatherAnswers(to: request.topics) {
+                alter($0, of: group, epoch: known.groupEpoch, context, $1)
+            } done: {
+                context.respond(AlterShareGroupOffsetsResponse(responses: $0))
+            }
+        }
+    }
+
+    private static func alter(
+        _ topic: AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic, of group: String,
+        epoch: Int32,
+        _ context: RequestContext,
+        _ done: @escaping (AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic) -> Void
+    ) {
+        let isAllowed = context.allows(.read, .topic, topic.topicName)
+        let offsets = QueueOffsets(broker: context.broker, group: group)
+        gatherAnswers(to: topic.partitions) { (asked, done: @escaping (ErrorCode) -> Void) in
+            let partition = TopicPartition(topic: topic.topicName, partition: asked.partitionIndex)
+            guard isAllowed else { return done(.topicAuthorizationFailed) }
+            offsets.apply(
+                .initialize(stateEpoch: epoch, startOffset: asked.startOffset), to: partition, done: done)
+        } done: { codes in
+            let id = isAllowed ? context.core.metadata.topics.id(named: topic.topicName) : nil
+            let partitions = zip(topic.partitions, codes).map {
+                AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponsePartition(
+                    partitionIndex: $0.partitionIndex, errorCode: $1, errorMessage: $1.messageOfFailure)
+            }
+            done(.init(topicName: topic.topicName, topicID: id ?? .none, partitions: partitions))
+        }
+    }
+
+    // MARK: Deleting
+
+    private static func delete(_ request: DeleteShareGroupOffsetsRequest, _ context: RequestContext) {
+        typealias Deleted = DeleteShareGroupOffsetsResponse.DeleteShareGroupOffsetsResponseTopic
+        let (group, names) = (request.groupID, request.topics.map(\.topicName))
+        func refuse(_ refusal: QueueRefusal) {
+            context.respond(
+                DeleteShareGroupOffsetsResponse(errorCode: refusal.code, errorMessage: refusal.message))
+        }
+        if let refusal = QueueService.refusal(.delete, group: group, context) { return refuse(refusal) }
+        ask(.listForDeletion, of: group, context) { known in
+            context.noteOffsets(of: group, in: names, .delete, known.code)
+            guard known.code == .none else { return refuse(QueueRefusal(known.code)) }
+            gatherAnswers(to: names) { (name, done: @escaping (Deleted) -> Void) in
+                func finish(_ code: ErrorCode, _ id: TopicID = .none) {
+                    done(
+                        Deleted(
+                            topicName: name, topicID: id, errorCode: code, errorMessage: code.messageOfFailure
+                        ))
+                }
+                guard context.allows(.read, .topic, name) else { return finish(.topicAuthorizationFailed) }
+                guard let topic = known.topics.first(where: { $0.name == name }) else {
+                    return finish(.unknownTopicOrPartition)
+                }
+                deleteState(of: group, in: [topic], context) { finish($0, topic.id) }
+            } done: { results in
+                ask(.remove(results.filter { $0.errorCode == .none }.map(\.topicID)), of: group, context) {
+                    guard $0.code == .none else { return refuse(QueueRefusal($0.code)) }
+                    context.respond(DeleteShareGroupOffsetsResponse(responses: results))
+                }
+            }
+        }
+    }
+
+    static func deleteAllState(
+        of group: String, _ context: RequestContext, done: @escaping (ErrorCode) -> Void
+    ) {
+        ask(.listForDeletion, of: group, context) { known in
+            if known.code == .none { return deleteState(of: group, in: known.topics, context, done) }
+            done(known.code == .groupIDNotFound || known.code == .invalidGroupID ? .none : known.code)
+        }
+    }
+
+    private static func deleteState(
+        of group: String, in topics: [GroupTopic], _ context: RequestContext,
+        _ done: @escaping (ErrorCode) -> Void
+    ) {
+        let partitions = topics.flatMap { topic in
+            (0..<topic.partitionCount).map { TopicPartition(topic: topic.name, partition: $0) }
+        }
+        gatherAnswers(to: partitions) {
+            QueueOffsets(broker: context.broker, group: group).apply(.delete, to: $0, done: $1)
+        } done: { (codes: [ErrorCode]) in
+            done(codes.first { $0 != .none && $0 != .unknownTopicOrPartition } ?? .none)
+        }
+    }
+}
