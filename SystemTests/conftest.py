@@ -66,6 +66,14 @@ def machine(request, tmp_path_factory):
 
 
 @pytest.fixture(autouse=True)
+def cpu_time(request):
+    """Adds the CPU seconds of the test and its programs to the JUnit report."""
+    before = sum(os.times()[:4])
+    yield
+    request.node.user_properties.append(("cpu_seconds", round(sum(os.times()[:4]) - before, 2)))
+
+
+@pytest.fixture(autouse=True)
 def profiles(monkeypatch, tmp_path):
     """Hides the developer's profiles from the commands. Returns the path of the test's own."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "xdg"))

@@ -40,7 +40,7 @@ INSTALL_ENVIRONMENT = dict(os.environ)
 
 
 def install(tool: str, name: str) -> str:
-    return subprocess.check_output([ROOT / "tools" / tool, name], env=INSTALL_ENVIRONMENT, text=True).strip()
+    return subprocess.check_output([ROOT / tool, name], env=INSTALL_ENVIRONMENT, text=True).strip()
 
 
 class S3Server:
@@ -51,7 +51,7 @@ class S3Server:
         self.data = data or system.new_path(kind)
         command: list[object]
         if kind == "moto":
-            install("python-environment", "s3")
+            install("tools/python-environment", "s3")
             command = [
                 ROOT / ".build/python-s3/bin/python",
                 "-m",
@@ -63,7 +63,7 @@ class S3Server:
             ]
         else:
             command = ["env", "MINIO_UPDATE=off", "MINIO_BROWSER=off", f"MINIO_ROOT_USER={KEY_ID}"]
-            command += [f"MINIO_ROOT_PASSWORD={SECRET}", install("conda-program", "minio"), "server"]
+            command += [f"MINIO_ROOT_PASSWORD={SECRET}", install("tools/conda-program", "minio"), "server"]
             command += ["--address", f"127.0.0.1:{port}", self.data]
         self.process, _ = system.start(kind, *command)
         eventually(self._create_bucket)

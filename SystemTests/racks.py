@@ -140,7 +140,7 @@ class Region:
 
 def enter_namespace() -> None:
     """Runs the script again in a network namespace, where nothing can be installed any more."""
-    install("conda-program", "minio")
+    install("tools/conda-program", "minio")
     namespaces.enter()
     # Without a handler the servers would outlive the script.
     signal.signal(signal.SIGTERM, signal.default_int_handler)

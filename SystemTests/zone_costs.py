@@ -67,7 +67,7 @@ TopicConfig = Mapping[str, str]
 
 @functools.cache
 def installed(tool: str) -> str:
-    return subprocess.check_output([ROOT / "tools" / tool], text=True).strip()
+    return subprocess.check_output([ROOT / tool], text=True).strip()
 
 
 def cpu_seconds(process: subprocess.Popen[bytes]) -> float:
@@ -214,7 +214,11 @@ def librdkafka_producer(cluster: RackCluster, settings: Settings) -> list[object
     own: dict[str, object] = {"acks": -1, "linger.ms": 5, "sticky.partitioning.linger.ms": 0}
     own |= {"queue.buffering.max.messages": 100_000, **settings}
     words = ["-P", "-q", "-b", cluster.bootstrap, "-t", TOPIC, "-s", RECORD_BYTES]
-    return [installed("rdkafka-performance"), *words, *(f"-X{key}={value}" for key, value in own.items())]
+    return [
+        installed("tools/rdkafka-performance"),
+        *words,
+        *(f"-X{key}={value}" for key, value in own.items()),
+    ]
 
 
 def java_producer(cluster: RackCluster, settings: Settings) -> list[object]:
@@ -222,7 +226,16 @@ def java_producer(cluster: RackCluster, settings: Settings) -> list[object]:
     file.write_text(
         "".join(f"{key}={value}\n" for key, value in {**cluster.client_settings, **settings}.items())
     )
-    return ["java", "-XX:+UseSerialGC", "-cp", installed("java-client"), "Scenario", file, "load", TOPIC]
+    return [
+        "java",
+        "-XX:+UseSerialGC",
+        "-cp",
+        installed("tools/java-client"),
+        "Scenario",
+        file,
+        "load",
+        TOPIC,
+    ]
 
 
 def report(title: str, sides: tuple[str, str], runs: list[tuple[Figures, Figures]]) -> None:
@@ -256,9 +269,9 @@ def main() -> None:
     if "off" in (options.only or []) and not options.earlier:
         parser.error("off needs --earlier")
     parts = options.only or PARTS
-    installed("rdkafka-performance")
+    installed("tools/rdkafka-performance")
     if "producers" in parts and shutil.which("java"):
-        installed("java-client")
+        installed("tools/java-client")
     enter_namespace()
     proxy = LightStore if options.light else DelayedStore
     with (

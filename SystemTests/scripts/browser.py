@@ -21,6 +21,7 @@ FLAGS = [
 
 class Browser:
     def __init__(self):
+        assert shutil.which("chromium"), "chromium: not found"
         self.profile = tempfile.mkdtemp(prefix="dmq-browser-")
         # Chromium reads commands from descriptor 3 and writes events to descriptor 4, with a zero behind each.
         command_in, self.commands = os.pipe()

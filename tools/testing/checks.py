@@ -26,17 +26,26 @@ def run_step(report: Report, name: str, command: Sequence[str | Path]) -> bool:
     return result.failure is None
 
 
-def run_checks(report: Report, time_limit: float | None) -> None:
-    """Runs the checks that need no build of the product. The quickest come first."""
+def run_checks(
+    report: Report, swift_sources: Sequence[Path], missing: frozenset[str], time_limit: float | None
+) -> None:
+    """Runs the checks that need no build of the product or missing package. The quickest come first."""
+
+    def install(linter: str) -> bool:
+        if linter in missing:
+            report.skip(linter)
+            return False
+        return run_step(report, "install", ["tools/install", "--without-libraries", linter])
+
     report.add([_result_of("ruff", [_LINTERS / "ruff", "check", "--quiet"])])
     report.add([_result_of("mypy", [_LINTERS / "mypy"])])
     discover = [sys.executable, "-B", "-m", "unittest", "discover", "--start-directory"]
     report.add([_result_of("test-runner", [*discover, "tools/testing"])])
     report.add([_result_of("benchmark-report", [*discover, "tools/benchmark_report", "-t", "tools"])])
-    if run_step(report, "install", ["tools/install", "--without-libraries", "shellcheck"]):
+    if install("shellcheck"):
         report.add([_result_of("shellcheck", ["shellcheck", "--format=gcc", *_shell_scripts()])])
     scripts = _new_javascript_files()
-    if scripts and run_step(report, "install", ["tools/install", "--without-libraries", "eslint"]):
+    if scripts and install("eslint"):
         # Only Debian's own build of Node.js finds Debian's modules by itself.
         eslint = ["env", "NODE_PATH=/usr/share/nodejs", "eslint", "--max-warnings", "0", "--format", "unix"]
         report.add([_result_of("eslint", [*eslint, *scripts])])
@@ -44,8 +53,8 @@ def run_checks(report: Report, time_limit: float | None) -> None:
         jobs = swift_tests.plan_jobs([TIDY], swift_tests.list_tests(build.TIDY.bundle))
         swift_tests.run_jobs(report, build.TIDY.bundle, jobs, time_limit)
     lint = ["swift", "format", "lint", "--strict", "--parallel", "--recursive"]
-    sources = ["Package.swift", "Sources", "Tests", "Examples/Sources", "Examples/Tests"]
-    report.add([_result_of("swift-format", lint + sources)])
+    if swift_sources:
+        report.add([_result_of("swift-format", [*lint, *swift_sources])])
 
 
 def check_client_interface(report: Report, built: build.Build) -> None:
@@ -56,7 +65,7 @@ def check_client_interface(report: Report, built: build.Build) -> None:
 def _result_of(name: str, command: Sequence[str | Path]) -> Result:
     log = processes.LOGS / f"{name}.txt"
     start = time.monotonic()
-    status = processes.run(command, log)
+    status = processes.run(command, log, activity="installing" if name == "install" else "checks")
     ending = f"{name} {processes.describe_status(status)}; see {log}"
     return Result(name, time.monotonic() - start, [*processes.read_log(log), ending] if status else None)
 

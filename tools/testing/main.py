@@ -2,13 +2,16 @@
 
 import argparse
 import re
-import signal
+import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import build
+import changes
 import checks
+import modules
+import privileges
 import processes
 import swift_tests
 from report import Report, Result
@@ -34,13 +37,24 @@ def parse_arguments() -> argparse.Namespace:
     kinds.add_argument("--release", action="store_true", help="only Swift tests, in the release build")
     kinds.add_argument("--debug", action="store_true", help="only Swift tests, in a strict debug build")
     kinds.add_argument("--sanitize", choices=["thread", "address"], help="only Swift tests, with a sanitizer")
+    kinds.add_argument(
+        "--changed",
+        nargs="?",
+        const="",
+        metavar="COMMIT",
+        help="only what the changes since COMMIT can affect; default: the upstream branch, or else HEAD",
+    )
+    parser.add_argument("--list", action="store_true", help="with --changed: only say what would run")
+    parser.add_argument("--unprivileged", action="store_true", help="skip what cannot run without root")
     parser.add_argument("--keep-going", action="store_true", help="run the tests even if a check fails")
     parser.add_argument(
         "--time-limit", type=float, default=1500, metavar="SECONDS", help="for each process; 0 for none"
     )
     arguments = parser.parse_args()
-    if arguments.checks and arguments.patterns:
-        parser.error("--checks takes no names of tests")
+    if (arguments.checks or arguments.changed is not None) and arguments.patterns:
+        parser.error("--checks and --changed take no names of tests")
+    if arguments.list and arguments.changed is None:
+        parser.error("--list needs --changed")
     for pattern in arguments.patterns:
         try:
             re.compile(pattern)
@@ -55,10 +69,44 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
+def select_tests(base: str | None) -> changes.Selection:
+    if base is None:
+        return changes.everything()
+    try:
+        files = changes.changed_files(base)
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"tools/test: git cannot list the changes: {error.stderr.decode(errors='replace').strip()}")
+    is_all = changes.affects_all(files)
+    selection = changes.everything() if is_all else changes.select(files, modules.read_graph())
+    print(f"Changed files: {len(files)}. They can affect {'all tests' if is_all else selection.describe()}.")
+    return selection
+
+
+def agree_on_limits(is_accepted: bool) -> privileges.Limits | None:
+    """Says what cannot run without root, and ends the program unless the user wants the rest."""
+    limits = privileges.find_limits()
+    if limits is None:
+        return None
+    print(limits.describe(), flush=True)
+    if limits.essential:
+        sys.exit(1)
+    if not is_accepted and sys.stdin.isatty():
+        print("Run the rest? [Y/n] ", end="", flush=True)
+        is_accepted = sys.stdin.readline().lower() in ("\n", "y\n", "yes\n")
+    if not is_accepted:
+        sys.exit("Run this as root, or run the rest with: tools/test --unprivileged")
+    return limits
+
+
 class Run:
-    def __init__(self, arguments: argparse.Namespace) -> None:
+    def __init__(
+        self, arguments: argparse.Namespace, selection: changes.Selection, limits: privileges.Limits | None
+    ) -> None:
         self.report = Report()
         self._arguments = arguments
+        self._selection = selection
+        self._limits = limits
+        self._missing: frozenset[str] = limits.missing if limits else frozenset()
         self._time_limit: float | None = arguments.time_limit or None
 
     def start(self) -> None:
@@ -75,13 +123,16 @@ class Run:
         elif arguments.patterns:
             self._test_swift(build.DEBUG)
         else:
-            self._test_everything()
+            self._test_selection()
 
-    def _test_everything(self) -> None:
+    def _test_selection(self) -> None:
         """In each pair, the build uses the processor time that the other half leaves."""
-        suites = [suite for suite in all_suites() if suite is not TIDY]
+        suites, system_tests = self._runnable(self._selection.suites), self._selection.system_tests
+        if not suites and not system_tests and not self._selection.swift_sources:
+            return self._check()
         # No suite depends on the generator's program, which must compile too.
-        targets = [*(suite.name for suite in suites), "dmq-schema"]
+        programs = [*(build.PROGRAMS if system_tests else ()), "dmq-schema"]
+        targets = [*(target for suite in suites for target in suite.targets), *programs]
 
         def check_and_install() -> None:
             self._check()
@@ -89,25 +140,40 @@ class Run:
                 processes.cancel_all()
             with self.report.phase("install for tests"):
                 self._install(suites)
-                self._require(["tools/system-tests", "--install"])
+                if system_tests:
+                    options = ["--without-packages"] if self._limits else []
+                    self._require(["tools/system-tests", "--install", *options])
 
         def make(name: str, with_tests: bool) -> None:
             with self.report.phase(name):
-                if not build.RELEASE.make(self.report, targets, with_tests=with_tests, is_background=True):
+                if not build.RELEASE.make(
+                    self.report, targets, with_tests=with_tests, is_background=True, forbids_warnings=True
+                ):
                     processes.cancel_all()
 
         def test_system() -> None:
-            with self.report.phase("system tests"):
-                run_system_tests(self.report, build.RELEASE.folder / "dmq", self._time_limit)
+            if system_tests:
+                with self.report.phase("system tests"):
+                    program = build.RELEASE.folder / "dmq"
+                    run_system_tests(self.report, program, system_tests, self._limits, self._time_limit)
 
         with self.report.phase("install for the build"):
             self._require(["tools/install"])
+            build.install_allocator()
         _side_by_side(check_and_install, lambda: make("build programs", with_tests=False))
-        _side_by_side(test_system, lambda: make("build Swift tests", with_tests=True))
-        checks.check_client_interface(self.report, build.RELEASE)
-        tests = swift_tests.list_tests(build.RELEASE.bundle)
-        self._expect_matches([rf"^{suite.name}\." for suite in suites], tests)
-        self._run_bundle(build.RELEASE, suites, tests)
+        _side_by_side(test_system, lambda: make("build Swift tests", with_tests=bool(suites)))
+        if system_tests:
+            checks.check_client_interface(self.report, build.RELEASE)
+        if suites:
+            tests = swift_tests.list_tests(build.RELEASE.bundle)
+            self._expect_matches([rf"^{suite.name}\." for suite in suites], tests)
+            self._run_bundle(build.RELEASE, suites, tests)
+
+    def _runnable(self, suites: Sequence[Suite]) -> list[Suite]:
+        lacking = [suite for suite in suites if self._missing.intersection(suite.packages)]
+        for suite in lacking:
+            self.report.skip(suite.name)
+        return [suite for suite in suites if suite not in lacking]
 
     def _test_swift(self, chosen: build.Build, without: str | None = None) -> None:
         patterns: list[str] = self._arguments.patterns
@@ -115,12 +181,15 @@ class Run:
         suites = [suite for suite in all_suites() if suite in named or (not patterns and suite is not TIDY)]
         if self._arguments.sanitize == "thread" and not patterns:
             suites = [suite for suite in suites if suite.has_threads]
+        if not patterns:
+            suites = self._runnable(suites)
         if suites == [TIDY]:
             chosen = build.TIDY
         with self.report.phase("install"):
             self._install(suites)
         with self.report.phase("build"):
-            if not chosen.make(self.report, [suite.name for suite in suites]):
+            targets = [target for suite in suites for target in suite.targets]
+            if not chosen.make(self.report, targets, forbids_warnings=chosen is build.RELEASE):
                 return
         tests = [test for test in swift_tests.list_tests(chosen.bundle) if not without or without not in test]
         patterns = patterns or [rf"^{suite.name}\." for suite in suites]
@@ -140,7 +209,7 @@ class Run:
     def _check(self) -> None:
         with self.report.phase("formatter, linters and tidy checks"):
             self._require(["tools/python-environment", "lint"])
-            checks.run_checks(self.report, self._time_limit)
+            checks.run_checks(self.report, self._selection.swift_sources, self._missing, self._time_limit)
 
     def _install(self, suites: Sequence[Suite]) -> None:
         options = [] if any(suite.uses_libraries for suite in suites) else ["--without-libraries"]
@@ -161,11 +230,18 @@ def _side_by_side(*tasks: Callable[[], None]) -> None:
 
 
 def main() -> int:
-    run = Run(parse_arguments())
-    processes.LOGS.mkdir(parents=True, exist_ok=True)
-    # The commands have process groups of their own, which a terminal's signals do not reach.
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: processes.cancel_all())
+    arguments = parse_arguments()
+    selection = select_tests(arguments.changed)
+    if arguments.list:
+        return 0
+    # Only system tests need root for more than installing.
+    is_part = (
+        arguments.patterns or arguments.checks or arguments.release or arguments.debug or arguments.sanitize
+    )
+    needs_root = bool(selection.system_tests) and not is_part
+    limits = agree_on_limits(arguments.unprivileged) if needs_root or arguments.unprivileged else None
+    run = Run(arguments, selection, limits)
+    processes.prepare()
     try:
         run.start()
     except processes.Cancelled:

@@ -5,7 +5,9 @@ import os
 import signal
 import subprocess
 import threading
+import time
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 LOGS = Path(".build/test-logs")
@@ -18,23 +20,45 @@ class Cancelled(Exception):
     """The run was interrupted, or stopped at a failure."""
 
 
+@dataclass(frozen=True)
+class Usage:
+    """What a command has cost, with the children that it has waited for."""
+
+    activity: str
+    name: str
+    seconds: float
+    cpu_seconds: float
+
+
+usages: list[Usage] = []
+
 # Reentrant, because a signal handler may interrupt the main thread while that holds it.
 _lock = threading.RLock()
 _running: set[int] = set()
 _cancelled = threading.Event()
 
 
+def prepare() -> None:
+    """Makes the folder of logs, and lets signals cancel the commands."""
+    LOGS.mkdir(parents=True, exist_ok=True)
+    # The commands have process groups of their own, which a terminal's signals do not reach.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: cancel_all())
+
+
 def run(
     command: Sequence[str | Path],
     log: Path,
     *,
+    activity: str,
     environment: Mapping[str, str] | None = None,
     is_background: bool = False,
     time_limit: float | None = None,
 ) -> int:
     """Returns the exit status, or minus the signal that ended the command.
 
-    A background command gets only the processor time that others leave.
+    A background command gets only the processor time that others leave. The profile of the run adds up
+    the commands of each activity.
     """
     # A scheduling class, because SwiftPM would reset a nice value.
     prefix = ["chrt", "--idle", "0"] if is_background else []
@@ -51,8 +75,10 @@ def run(
             process_group=0,
         )
         _running.add(process.pid)
+    start = time.monotonic()
     try:
-        status = process.wait(time_limit)
+        status, cpu_seconds = _wait(process, time_limit)
+        usages.append(Usage(activity, log.stem, time.monotonic() - start, cpu_seconds))
     except subprocess.TimeoutExpired:
         status = TIMED_OUT
         # pytest starts brokers in groups of their own, and ends them if it gets the time.
@@ -68,6 +94,19 @@ def run(
     if _cancelled.is_set():
         raise Cancelled
     return status
+
+
+def _wait(process: subprocess.Popen[bytes], time_limit: float | None) -> tuple[int, float]:
+    """Like Popen.wait, but also returns the CPU seconds."""
+    start = time.monotonic()
+    while True:
+        ended, status, usage = os.wait4(process.pid, os.WNOHANG)
+        if ended:
+            process.returncode = os.waitstatus_to_exitcode(status)
+            return process.returncode, usage.ru_utime + usage.ru_stime
+        if time_limit is not None and time.monotonic() - start > time_limit:
+            raise subprocess.TimeoutExpired(process.args, time_limit)
+        time.sleep(0.02)
 
 
 def cancel_all() -> None:

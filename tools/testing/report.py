@@ -1,10 +1,13 @@
 """Collects results and the time of each phase, and prints them."""
 
+import collections
 import contextlib
 import threading
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+
+import processes
 
 _SLOWEST_COUNT = 15
 # CI systems keep only the end of the output, so the summary must be short.
@@ -35,6 +38,7 @@ class Report:
         self._lock = threading.Lock()
         self._start = time.monotonic()
         self._results: list[Result] = []
+        self._skipped: list[str] = []
         self._phases: list[_Phase] = []
 
     @property
@@ -54,6 +58,11 @@ class Report:
             if result.failure is not None:
                 self.say(_describe_failure(result))
 
+    def skip(self, name: str) -> None:
+        """Notes a test that a run without root has left out."""
+        with self._lock:
+            self._skipped.append(name)
+
     @contextlib.contextmanager
     def phase(self, name: str) -> Iterator[None]:
         """Phases may overlap."""
@@ -72,14 +81,32 @@ class Report:
         for phase in sorted(self._phases, key=lambda phase: phase.start):
             print(f"{phase.end - phase.start:7.0f} s  {phase.name}, from {phase.start:.0f} s")
         print(f"{self._elapsed():7.0f} s  total\n")
+        _print_profile(processes.usages)
+        for name in self._skipped:
+            print(f"SKIPPED {name}")
         for result in failures[:_REPEATED_FAILURE_COUNT]:
             print(_describe_failure(result))
         for result in failures[_REPEATED_FAILURE_COUNT:]:
             print(f"FAILED {result.name}")
-        print(f"{len(self._results) - len(failures)} passed, {len(failures)} failed", flush=True)
+        skipped = f", {len(self._skipped)} skipped" if self._skipped else ""
+        print(f"{len(self._results) - len(failures)} passed, {len(failures)} failed{skipped}", flush=True)
 
     def _elapsed(self) -> float:
         return time.monotonic() - self._start
+
+
+def _print_profile(usages: Sequence[processes.Usage]) -> None:
+    file = processes.LOGS / "profile.tsv"
+    totals: dict[str, float] = collections.defaultdict(float)
+    with file.open("w", encoding="utf-8") as rows:
+        rows.write("CPU seconds\tseconds\tactivity\tname\n")
+        for usage in sorted(usages, key=lambda usage: -usage.cpu_seconds):
+            totals[usage.activity] += usage.cpu_seconds
+            rows.write(f"{usage.cpu_seconds:.1f}\t{usage.seconds:.1f}\t{usage.activity}\t{usage.name}\n")
+    print(f"CPU time ({file} has each process):")
+    for activity, seconds in totals.items():
+        print(f"{seconds:7.0f} s  {activity}")
+    print(f"{sum(totals.values()):7.0f} s  total\n")
 
 
 def _describe_failure(result: Result) -> str:

@@ -2,19 +2,21 @@
 
 import re
 from dataclasses import dataclass
-from enum import Enum, auto
+from enum import Enum
 from pathlib import Path
+
+from build import PROGRAMS
 
 
 class Load(Enum):
     """How a suite spends its time, which decides how it is scheduled."""
 
     # Runs at idle priority, one process for each core.
-    COMPUTES = auto()
+    COMPUTES = "Swift tests that compute"
     # Like COMPUTES, but single tests are long, so each gets a process of its own.
-    SIMULATES = auto()
+    SIMULATES = "simulations"
     # Waits for threads, sockets or programs, with time-outs. Runs at normal priority.
-    WAITS = auto()
+    WAITS = "Swift tests that wait"
 
 
 @dataclass(frozen=True)
@@ -30,6 +32,12 @@ class Suite:
     # Whether the thread sanitizer has work. Under it simulations would take hours, and fuzzers would pass
     # their limit of memory.
     has_threads: bool = True
+    # The programs that it starts from the folder of its bundle.
+    programs: tuple[str, ...] = ()
+
+    @property
+    def targets(self) -> tuple[str, ...]:
+        return (self.name, *self.programs)
 
 
 TIDY = Suite("TidyTests", uses_libraries=False)
@@ -40,7 +48,7 @@ _SPECIAL = [
     Suite("SimulationTests", Load.SIMULATES, has_threads=False),
     Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False, has_threads=False),
     Suite("RaftControllerTests"),
-    Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind")),
+    Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind"), programs=PROGRAMS),
     Suite("DMQClientTests", Load.WAITS, uses_python=True),
     Suite("BrokerTests", Load.WAITS),
     Suite("ClusterToolsTests", Load.WAITS),

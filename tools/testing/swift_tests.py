@@ -91,6 +91,7 @@ def _run_job(report: Report, bundle: Path, job: Job, time_limit: float | None) -
     status = processes.run(
         command,
         log,
+        activity=job.suite.load.value,
         environment=_ENVIRONMENT,
         is_background=job.suite.load is not Load.WAITS,
         time_limit=time_limit,
