@@ -34,7 +34,8 @@ final class ResponseJob: TicketHolder, Sendable {
         let began = timeSource.monotonicNanoseconds()
         var body = build()
         body.throttleTimeMilliseconds = Int32(clamping: pauseMilliseconds)
-        var outcome = Outcome(errorCodes: body.errorCodes)
+        // The lane counts the errors, and must not have to pass the code of every partition for that.
+        var outcome = Outcome(errorCodes: body.errorCodes.filter { $0 != .none })
         do throws(ProtocolError) {
             try outcome.writer.writeResponse(
                 body, version: header.apiVersion, correlationID: header.correlationID)
