@@ -38,10 +38,14 @@ class Build:
         targets: Sequence[str],
         *,
         with_tests: bool = True,
+        only_tests: bool = False,
         is_background: bool = False,
         forbids_warnings: bool = False,
     ) -> bool:
-        """Builds the targets and what they depend on. A failure counts as a failed test."""
+        """Builds the targets and what they depend on. A failure counts as a failed test.
+
+        `only_tests` tells the display of progress that the other modules have just been built.
+        """
         command = ["swift", "build", "--scratch-path", str(self.scratch), "-c", self.configuration]
         command += [*self.flags, "--disable-xctest", *(["--build-tests"] if with_tests else [])]
         log = processes.LOGS / f"build{self.scratch.name.removeprefix('.build')}-{self.configuration}.txt"
@@ -52,7 +56,9 @@ class Build:
         activity = "compiling tests" if with_tests else "compiling programs"
         start = time.monotonic()
         try:
-            with progress.shown(report.say, self.scratch, targets, with_tests=with_tests):
+            with progress.shown(
+                report.say, self.scratch, targets, with_tests=with_tests, only_tests=only_tests
+            ):
                 status = processes.run(
                     command, log, activity=activity, environment=environment, is_background=is_background
                 )

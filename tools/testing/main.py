@@ -145,9 +145,16 @@ class Run:
                     self._require(["tools/system-tests", "--install", *options])
 
         def make(name: str, with_tests: bool) -> None:
+            if with_tests and not suites:
+                return
             with self.report.phase(name):
                 if not build.RELEASE.make(
-                    self.report, targets, with_tests=with_tests, is_background=True, forbids_warnings=True
+                    self.report,
+                    targets,
+                    with_tests=with_tests,
+                    only_tests=with_tests,
+                    is_background=True,
+                    forbids_warnings=True,
                 ):
                     processes.cancel_all()
 
@@ -161,7 +168,7 @@ class Run:
             self._require(["tools/install"])
             build.install_allocator()
         _side_by_side(check_and_install, lambda: make("build programs", with_tests=False))
-        _side_by_side(test_system, lambda: make("build Swift tests", with_tests=bool(suites)))
+        _side_by_side(test_system, lambda: make("build Swift tests", with_tests=True))
         if system_tests:
             checks.check_client_interface(self.report, build.RELEASE)
         if suites:

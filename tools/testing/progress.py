@@ -13,8 +13,6 @@ from pathlib import Path
 import modules
 
 _POLL_SECONDS = 0.5
-# The targets of the earlier builds of this run, by their scratch folder.
-_planned: dict[Path, set[str]] = {}
 
 
 class Progress:
@@ -35,17 +33,15 @@ class Progress:
 
 @contextlib.contextmanager
 def shown(
-    say: Callable[[str], None], scratch: Path, targets: Sequence[str], *, with_tests: bool
+    say: Callable[[str], None], scratch: Path, targets: Sequence[str], *, with_tests: bool, only_tests: bool
 ) -> Iterator[None]:
     has_ended = threading.Event()
 
     def plan() -> Progress:
         graph = modules.read_graph()
-        names = {name for name in modules.closure(graph, targets) if with_tests or not name.endswith("Tests")}
-        earlier = _planned.setdefault(scratch, set())
-        names -= earlier
-        earlier |= names
-        return Progress(graph, names)
+        names = modules.closure(graph, targets)
+        tests = {name for name in names if name.endswith("Tests")}
+        return Progress(graph, tests if only_tests else names if with_tests else names - tests)
 
     def watch() -> None:
         progress: Progress | None = None
