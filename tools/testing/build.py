@@ -120,8 +120,9 @@ def compiler_messages(lines: Sequence[str]) -> list[str]:
     """Errors and warnings, once each, without the excerpts of sources."""
     plain = (re.sub(r"\x1b\[[0-9;]*m", "", line) for line in lines)
     messages = (line for line in plain if re.match(r"(\S.*: )?(error|warning): ", line))
-    # The linker says this about Foundation's own code in every static program.
-    return list(dict.fromkeys(line for line in messages if "the use of `mktemp'" not in line))
+    # The linker says these about Foundation in every static program, and about the sanitizer's runtime.
+    foreign = re.compile("the use of `mktemp'|Cannot export local symbol '__asan_")
+    return list(dict.fromkeys(line for line in messages if not foreign.search(line)))
 
 
 def _to_driver(*flags: str) -> tuple[str, ...]:

@@ -1,8 +1,11 @@
 """A run without root names what it skips, and excuses no other failure."""
 
+import re
 import unittest
+from pathlib import Path
 
 from privileges import Limits
+from suites import all_suites
 
 
 class LimitTests(unittest.TestCase):
@@ -20,3 +23,10 @@ class LimitTests(unittest.TestCase):
             self.assertFalse(Limits(frozenset(), has_namespaces=True).explains([text]))
         for text in ("kcat read 3 of 4 records", "No such file or directory: 'curl'"):
             self.assertFalse(limits.explains([text]))
+
+    def test_each_package_of_the_tests_is_known_as_optional(self):
+        script = (Path(__file__).parents[1] / "system-tests").read_text()
+        names = set(" ".join(re.findall(r"packages\+?=\((.*?)\)", script)).split())
+        names.update(name for suite in all_suites() for name in suite.packages)
+        # The Swift toolchain brings clang, so it is never missing.
+        self.assertEqual(Limits(frozenset(names), has_namespaces=True).essential, ["clang"])
