@@ -56,6 +56,9 @@ class Site(Cluster):
         self.await_health(1, "all is well")
         assert self.dmq("consume", "events", "--exit").split() == ["xxx", *later_records]
 
+    def epoch(self, node):
+        return json.loads((self.data(node) / "__cluster_metadata-0/quorum-state").read_text())["leaderEpoch"]
+
     def metadata(self, node):
         return b"".join(
             file.read_bytes() for file in sorted(self.data(node).glob("__cluster_metadata-0/*.log"))
@@ -215,6 +218,9 @@ def test_both_remedies_for_voters_on_older_snapshots_bring_the_later_records_bac
     keep("later")
     mount("snapshot")
     site.start(2, 3)
+    # With the higher epoch node 1 would be elected, instead of halting.
+    while site.epoch(2) <= site.epoch(1):
+        site.crash()
     site.launch(1)
     found = site.await_health(1, r"mount the later volumes.*snapshots again.*recover-quorum on node (\d)")
     site.stop(*NODES, kills=True)
@@ -295,9 +301,10 @@ def test_empty_voters_found_no_cluster_while_a_broker_has_partitions(system, has
 @pytest.mark.release
 def test_an_emptied_voter_waits_for_the_other_voters(system):
     site = Site(system)
-    site.stop(2, 3, kills=True)
+    # Node 1 restarts too. As the leader it would give node 3 its log before it resigns.
+    site.stop(*NODES, kills=True)
     site.empty(3)
-    site.launch(3)
+    site.start(1, 3, waits=False)
     site.await_health(3, "founds no cluster because node 1 .*start the voters")
     site.start(2)
     site.check_whole()
