@@ -193,8 +193,15 @@ def test_emptied_voters_get_their_old_volumes_back(system):
 
 
 @pytest.mark.seconds(30)
-@pytest.mark.parametrize("later_volumes", ["lost", pytest.param("mounted", marks=pytest.mark.release)])
-def test_both_remedies_for_voters_on_older_snapshots_bring_the_later_records_back(system, later_volumes):
+@pytest.mark.parametrize(
+    ("later_volumes", "higher_epoch"),
+    [
+        ("lost", 1),
+        pytest.param("mounted", 2, marks=pytest.mark.release),
+        pytest.param("given up", 1, marks=pytest.mark.release),
+    ],
+)
+def test_the_remedies_for_voters_on_older_snapshots(system, later_volumes, higher_epoch):
     def keep(name):
         site.stop(*NODES, kills=True)
         for node in (2, 3):
@@ -212,17 +219,26 @@ def test_both_remedies_for_voters_on_older_snapshots_bring_the_later_records_bac
     site.dmq("topic", "create", "later", "--partitions", 30)
     site.fill(1, size=4)
     site.catch_up()
-    site.stop(1)
-    site.start(1)
+    for _ in range(2):
+        site.crash()
     site.await_health(1, "all is well")
     keep("later")
     mount("snapshot")
     site.start(2, 3)
-    # With the higher epoch node 1 would be elected, instead of halting.
-    while site.epoch(2) <= site.epoch(1):
+    while higher_epoch == 2 and site.epoch(2) <= site.epoch(1):
         site.crash()
+    before = site.metadata(1)
     site.launch(1)
     found = site.await_health(1, r"mount the later volumes.*snapshots again.*recover-quorum on node (\d)")
+    assert site.metadata(1) == before
+    assert "later" not in site.ask(2, "topic", "list").output
+    if later_volumes == "given up":
+        site.await_health(2, "stop node 1, move its log directories aside")
+        site.stop(1)
+        site.empty(1)
+        site.start(1)
+        site.check_whole()
+        return
     site.stop(*NODES, kills=True)
     if later_volumes == "mounted":
         mount("later")

@@ -4,7 +4,7 @@
 //   batch   content
 //   first   control records: SnapshotHeader, with the timestamp of the last record that the snapshot covers;
 //           KRaftVersion and KRaftVoters if the voter set is stored in the log (KIP-853)
-//   others  the records that recreate the image
+//   others  the records that recreate the image; the first has the `ElectionHistory` in a tagged field
 //   last    control record SnapshotFooter; without it the snapshot is incomplete
 //
 // Each batch has a CRC. A snapshot is valid if all batches are valid and the footer is the file's last
@@ -12,6 +12,7 @@
 // records. A lost snapshot can be rebuilt from an older snapshot and the log records that follow it.
 
 internal import Base
+internal import KafkaProtocol
 public import RecordFormat
 
 /// Identifies a snapshot by its end offset (exclusive) and the epoch of the last record that it covers.
@@ -87,7 +88,8 @@ public enum MetadataSnapshotWriter {
     ///   - lastTimestamp: the timestamp of the last log record that the image includes.
     ///   - now: the timestamp for the snapshot's own records.
     public static func write<Failure: Error>(
-        _ image: MetadataImage, voters: [KRaftVoter]? = nil, _ id: MetadataSnapshotID,
+        _ image: MetadataImage, voters: [KRaftVoter]? = nil, elections: ElectionHistory = ElectionHistory(),
+        _ id: MetadataSnapshotID,
         lastTimestamp: Timestamp, now: Timestamp, _ body: ([UInt8]) throws(Failure) -> Void
     ) throws(Failure) {
         let version = image.metadataVersion
@@ -122,8 +124,13 @@ public enum MetadataSnapshotWriter {
                 try write(part[...])
             }
         }
+        var history = elections.numbers
         try image.forEachRecordGroup { (group) throws(Failure) in
             waiting += group
+            if let numbers = history.take(), case .featureLevel(var record)? = waiting.first {
+                record.unknownTaggedFields.append(ElectionsField.make(numbers: numbers))
+                waiting[0] = .featureLevel(record)
+            }
             try flush(all: false)
         }
         try flush(all: true)
@@ -138,6 +145,8 @@ public struct MetadataSnapshotReader {
     private var image = MetadataImage()
     /// The voter set stored in the snapshot; nil if it has none.
     public private(set) var voters: [KRaftVoter]?
+    /// Empty in the snapshots of Kafka and of earlier releases.
+    public private(set) var elections = ElectionHistory()
     private var lastTimestamp: Timestamp?
     private var isComplete = false
     private let decompressor = Decompressor()
@@ -170,6 +179,9 @@ public struct MetadataSnapshotReader {
         case .control: break
         case .record(let record):
             if lastTimestamp == nil { throw .missingHeader }
+            if case .featureLevel(let level) = record, level.name == MetadataVersion.featureName {
+                elections = ElectionHistory(numbers: ElectionsField.numbers(in: level.unknownTaggedFields))
+            }
             do { try image.apply(record) } catch { throw .batch(.image(offset: offset, error)) }
         }
     }

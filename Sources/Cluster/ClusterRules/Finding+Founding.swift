@@ -58,13 +58,18 @@ extension Finding {
     /// The other voters have begun a second history. Its leader epochs are those of the first again, so their
     /// logs must not meet those of `node`.
     public static func ofOutdatedVoters(beside node: Int32) -> Finding {
-        Finding(
+        var finding = Finding(
             .votersOutdated, .broken, .quorum,
             "node \(node) has halted, because voters on older volumes have let the quorum go on without "
                 + "committed metadata; the records since then may be missing in all topics",
             remedy: "save new records with dmq backup, stop all nodes, and mount the later volumes; if they "
                 + "are lost, restore the snapshots again, \(recovery(on: "node \(node)"))",
             nodes: [node])
+        finding.details = [
+            "to keep the metadata of the running quorum instead, stop node \(node), move its log directories "
+                + "aside, and start it again"
+        ]
+        return finding
     }
 
     /// An empty node can neither join the cluster that `holder` has, nor found one beside it.

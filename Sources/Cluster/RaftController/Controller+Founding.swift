@@ -39,9 +39,10 @@ extension Controller {
     /// Only the leader changes of failed elections precede the first metadata.
     private static let maximumLeadingBatchCount = 100
 
-    /// Finds the origin at the start. Raft has the log replayed only after it has accepted a leader, which
-    /// may be that of another cluster.
-    func readOrigin() {
+    /// Finds the origin and the elections at the start. Raft has the log replayed only after it has accepted
+    /// a leader, which may be that of another cluster.
+    func readHistory() throws(MetadataLogError) {
+        endpoint.elections = try quorum.log.committedElections(committed)
         var (first, delta) = (committed, MetadataDelta())
         let end = quorum.log.log.highWatermark
         for _ in 0..<Self.maximumLeadingBatchCount where first.origin == nil && first.endOffset < end {
@@ -51,8 +52,11 @@ extension Controller {
         endpoint.origin = first.origin
     }
 
-    /// Takes the origin from the first committed metadata.
-    func noteOrigin() { if endpoint.origin == nil { endpoint.origin = committed.origin } }
+    /// Takes the origin from the first committed metadata, and the elections from the latest.
+    func noteHistory() {
+        if endpoint.origin == nil { endpoint.origin = committed.origin }
+        if committedOffset >= endpoint.elections.endOffset { endpoint.elections = committed.elections }
+    }
 
     /// The nodes of `controller.quorum.voters` that follow this leader, and neither vote nor are about to.
     public var listedObservers: [Int32] {

@@ -111,7 +111,6 @@ extension Controller {
     func committedSnapshot() -> SnapshotJob? {
         guard !committed.transaction.isOpen, let end = place(of: committedOffset) else { return nil }
         return quorum.log.snapshotJob(
-            image, voters: quorum.voters(before: committedOffset).records, MetadataSnapshotID(end),
-            lastTimestamp: committed.lastTimestamp)
+            committed, voters: quorum.voters(before: committedOffset).records, MetadataSnapshotID(end))
     }
 }

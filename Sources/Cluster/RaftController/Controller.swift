@@ -176,7 +176,7 @@ public final class Controller {
         repair.begin()
         do {
             committed = try quorum.log.load()
-            readOrigin()
+            try readHistory()
             protectCredentials()
             observers.append(WeakObserver(observer: sessions))
             snapshotState.endOffset = committedOffset
@@ -404,7 +404,7 @@ extension Controller: QuorumDriverDelegate {
             }
         }
         let offset = committedOffset
-        noteOrigin()
+        noteHistory()
         budget.spend(records.count)
         quorum.timeOuts.countReplicas(of: voterIDs, in: image)
         if delta.changesCredentials { protectCredentials() }
@@ -460,7 +460,7 @@ extension Controller: QuorumDriverDelegate {
         // After a repair the image may be ahead of the log. Older metadata would look like deletions.
         guard snapshot.endOffset > committedOffset else { return }
         committed = snapshot
-        noteOrigin()
+        noteHistory()
         quorum.timeOuts.countReplicas(of: voterIDs, in: image)
         protectCredentials()
         snapshotState.endOffset = snapshot.endOffset

@@ -9,7 +9,7 @@ public import SystemIO
 public struct LoadedMetadata: Sendable {
     public var image = MetadataImage()
     /// The offset after the last record that is in the image.
-    public var endOffset = Offset.zero
+    public var endOffset = Offset.zero { didSet { elections.advance(to: endOffset) } }
     /// Time of the last record.
     public var lastTimestamp = Timestamp.none
     /// The open metadata transaction, if any. Its records enter the image only when it ends.
@@ -25,6 +25,7 @@ public struct LoadedMetadata: Sendable {
     var unportableEndOffset = Offset.zero
     /// Whether a batch is known to begin at `endOffset`. A snapshot of Apache Kafka may end inside one.
     var endsWithBatch = false
+    var elections = ElectionHistory()
 }
 
 /// `__cluster_metadata-0`: the log that holds the cluster's metadata, with its snapshots. Owned by the
@@ -247,6 +248,7 @@ public final class MetadataLog {
                     // Skip records outside the requested range. A snapshot that Apache Kafka wrote may end in
                     // the middle of a batch.
                     if offset < first || offset >= end { return }
+                    if case .control(.leaderChange) = entry { metadata.elections.addElection(header) }
                     try metadata.applyEntry(entry, at: offset, noting: &delta, applied)
                 }
                 // After each batch, so that a replay can continue where damage has stopped it.
@@ -296,12 +298,12 @@ public final class MetadataLog {
         return appended.lastOffset + 1
     }
 
-    /// Creates the job that writes `image` as the snapshot `id`.
+    /// Creates the job that writes `metadata` as the snapshot `id`.
     func snapshotJob(
-        _ image: MetadataImage, voters: [KRaftVoter]?, _ id: MetadataSnapshotID, lastTimestamp: Timestamp
+        _ metadata: LoadedMetadata, voters: [KRaftVoter]?, _ id: MetadataSnapshotID
     ) -> SnapshotJob {
         SnapshotJob(
-            id, image, voters: voters, lastTimestamp: lastTimestamp, now: now, files: snapshots,
+            id, metadata, voters: voters, now: now, files: snapshots,
             retention: retention, logByteCount: log.byteCount)
     }
 

@@ -36,26 +36,31 @@ struct SnapshotFiles {
     /// Writes a snapshot to a temporary file, syncs it, renames it and syncs the directory. So it is durable
     /// on return, and an error or crash never leaves a partial snapshot under the final name.
     func write(
-        _ image: MetadataImage, voters: [KRaftVoter]?, _ id: MetadataSnapshotID, lastTimestamp: Timestamp,
+        _ image: MetadataImage, voters: [KRaftVoter]?, elections: ElectionHistory = ElectionHistory(),
+        _ id: MetadataSnapshotID, lastTimestamp: Timestamp,
         now: Timestamp
     ) throws(IOError) {
         let target = LogLayout.path(path, id.fileName)
         let part = target + Self.partSuffix
         let names = try fileSystem.openDirectory(path)
         let file = try fileSystem.open(part, .createOrOpen)
-        try Self.fill(file, image, voters: voters, id, lastTimestamp: lastTimestamp, now: now)
+        try Self.fill(
+            file, image, voters: voters, elections: elections, id, lastTimestamp: lastTimestamp, now: now)
         try fileSystem.rename(part, to: target)
         try names.sync()
     }
 
     /// Overwrites `file` with a snapshot of `image`, and syncs it.
     static func fill(
-        _ file: any File, _ image: MetadataImage, voters: [KRaftVoter]?, _ id: MetadataSnapshotID,
+        _ file: any File, _ image: MetadataImage, voters: [KRaftVoter]?,
+        elections: ElectionHistory = ElectionHistory(), _ id: MetadataSnapshotID,
         lastTimestamp: Timestamp, now: Timestamp
     ) throws(IOError) {
         try file.truncate(to: 0)
         var position: Int64 = 0
-        try MetadataSnapshotWriter.write(image, voters: voters, id, lastTimestamp: lastTimestamp, now: now) {
+        try MetadataSnapshotWriter.write(
+            image, voters: voters, elections: elections, id, lastTimestamp: lastTimestamp, now: now
+        ) {
             (batch) throws(IOError) in
             try file.write([BufferSlice(IOBuffer(copying: batch))], at: position)
             position += Int64(batch.count)
@@ -114,10 +119,11 @@ struct SnapshotFiles {
             while let (buffer, header) = try batches.next() {
                 try reader.readBatch(buffer.bytes(0..<header.byteCount), header: header)
             }
-            let voters = reader.voters
+            let (voters, elections) = (reader.voters, reader.elections)
             let (image, timestamp) = try reader.finish()
             var loaded = LoadedMetadata(
                 image: image, endOffset: id.endOffset, lastTimestamp: timestamp, voters: voters, snapshot: id)
+            if elections.endOffset == id.endOffset { loaded.elections = elections }
             for broker in image.brokers.sorted where broker.isFenced {
                 loaded.fenceTimes[broker.id] = timestamp
             }

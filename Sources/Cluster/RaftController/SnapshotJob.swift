@@ -28,9 +28,8 @@ public final class SnapshotJob: @unchecked Sendable {
     private static let keptCount = 2
 
     let id: MetadataSnapshotID
-    private let image: MetadataImage
+    private let metadata: LoadedMetadata
     private let voters: [KRaftVoter]?
-    private let lastTimestamp: Timestamp
     private let now: Timestamp
     private let files: SnapshotFiles
     private let retention: MetadataRetention
@@ -42,13 +41,12 @@ public final class SnapshotJob: @unchecked Sendable {
     private(set) var damage: String?
 
     init(
-        _ id: MetadataSnapshotID, _ image: MetadataImage, voters: [KRaftVoter]?, lastTimestamp: Timestamp,
+        _ id: MetadataSnapshotID, _ metadata: LoadedMetadata, voters: [KRaftVoter]?,
         now: Timestamp, files: SnapshotFiles, retention: MetadataRetention, logByteCount: Int64
     ) {
         self.id = id
-        self.image = image
+        self.metadata = metadata
         self.voters = voters
-        self.lastTimestamp = lastTimestamp
         self.now = now
         self.files = files
         self.retention = retention
@@ -67,7 +65,9 @@ public final class SnapshotJob: @unchecked Sendable {
 
     /// Writes and syncs the snapshot, and deletes nothing.
     func writeFile() throws(IOError) {
-        try files.write(image, voters: voters, id, lastTimestamp: lastTimestamp, now: now)
+        try files.write(
+            metadata.image, voters: voters, elections: metadata.elections, id,
+            lastTimestamp: metadata.lastTimestamp, now: now)
     }
 
     private func removeOld() throws(IOError) -> Offset? {

@@ -44,9 +44,11 @@ struct QuorumChecker {
     private var lastOffset = Offset.zero
     /// How often a node's image was compared with an earlier image at the same offset.
     private(set) var comparedCount = 0
+    /// Nodes that have another history, and may halt.
+    var exemptNodes: Set<Int32> = []
 
     mutating func check(_ simulation: QuorumSimulation) throws {
-        for node in simulation.nodes {
+        for node in simulation.nodes where !exemptNodes.contains(node.id) {
             guard let process = node.process else { continue }
             let controller = process.controller
             let context = "seed \(simulation.seed), node \(node.id)"

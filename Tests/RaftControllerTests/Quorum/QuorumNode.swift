@@ -42,6 +42,9 @@ final class QuorumNode: QuorumPeers {
         directory = DirectoryID(UniqueID(high: 501, low: simulation.generator.next()))
     }
 
+    /// Gives the node, which must be down, the disk of its counterpart in another simulation.
+    func takeDisk(of other: QuorumNode) { disk = other.disk }
+
     /// Puts the previous disk back, as when it was only not mounted.
     func restoreDisk() {
         guard let old = spare else { return }

@@ -64,23 +64,38 @@ extension MetadataLog {
     private func votersInLog() throws(MetadataLogError) -> (
         named: [(offset: Offset, voters: [KRaftVoter])], lastChange: LeaderChange?
     ) {
+        var found: [(offset: Offset, voters: [KRaftVoter])] = []
+        var lastChange: LeaderChange?
+        try forEachControlRecord(from: log.logStartOffset, below: log.logEndOffset) { record, header in
+            if case .kraftVoters(let voters) = record { found.append((header.baseOffset, voters)) }
+            if case .leaderChange(let change) = record { lastChange = change }
+        }
+        return (found, lastChange)
+    }
+
+    /// The elections of a snapshot, and those after it that the files show to be committed.
+    func committedElections(_ loaded: LoadedMetadata) throws(MetadataLogError) -> ElectionHistory {
+        var history = loaded.elections
+        try forEachControlRecord(from: loaded.endOffset, below: log.highWatermark) { record, header in
+            if case .leaderChange = record { history.addElection(header) }
+        }
+        history.advance(to: log.highWatermark)
+        return history
+    }
+
+    private func forEachControlRecord(
+        from offset: Offset, below end: Offset, _ body: (ControlRecord, RecordBatchHeader) -> Void
+    ) throws(MetadataLogError) {
         try Self.mapping(log.path) {
-            var found: [(offset: Offset, voters: [KRaftVoter])] = []
-            var lastChange: LeaderChange?
             let decompressor = Decompressor()
-            try forEachBatch(from: log.logStartOffset, below: log.logEndOffset) { buffer, header in
+            try forEachBatch(from: offset, below: end) { buffer, header in
                 guard header.attributes.isControl else { return }
                 let batch = buffer.bytes(0..<header.byteCount)
                 try MetadataBatch.forEach(in: batch, header: header, decompressor: decompressor) {
                     (entry, _) throws(MetadataBatchError) in
-                    switch entry {
-                    case .control(.kraftVoters(let voters)): found.append((header.baseOffset, voters))
-                    case .control(.leaderChange(let change)): lastChange = change
-                    case .control, .record: break
-                    }
+                    if case .control(let record) = entry { body(record, header) }
                 }
             }
-            return (found, lastChange)
         }
     }
 

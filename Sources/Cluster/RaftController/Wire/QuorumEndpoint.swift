@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterMetadata
 internal import ClusterRules
 public import KafkaProtocol
 internal import RaftConsensus
@@ -51,6 +52,8 @@ public final class QuorumEndpoint: QuorumMessenger {
     private var movedVoters: [Int32: (from: [VoterEndpoint], to: [VoterEndpoint])] = [:]
     /// When this node's cluster was founded. Requests name it, and those that contradict it are refused.
     var origin: ClusterOrigin?
+    /// The committed elections, which are named and compared like `origin`.
+    var elections = ElectionHistory()
     /// Called with the leader's address when a response names a leader that has this node's ID.
     var leaderHasOwnID: (VoterEndpoint) -> Void = { _ in }
     /// Called when a message says where the leader is.
@@ -71,6 +74,10 @@ public final class QuorumEndpoint: QuorumMessenger {
     static let timeoutNanoseconds: UInt64 = 3_000_000_000
     /// The maximum number of waiting requests; more are refused. A large cluster stays well below it.
     static let maximumWaitingCount = 20_000
+    /// How many elections a node names while it has a leader, with which it has compared all of them.
+    private static let recentElectionCount = 4
+    /// The refusal which says that a working quorum has another history. Kafka's quorum does not use it.
+    private static let otherHistory = ErrorCode.inconsistentTopicID
 
     init(
         wire: QuorumWire, listenerName: String?, driver: QuorumDriver, timeSource: any TimeSource,
@@ -113,6 +120,10 @@ public final class QuorumEndpoint: QuorumMessenger {
             if other.contradicts(origin) {
                 return respond(QuorumWire.refusal(of: request, .inconsistentClusterID))
             }
+            if request.elections.contradicts(elections) {
+                let code: ErrorCode = driver.hasLeader ? Self.otherHistory : .inconsistentClusterID
+                return respond(QuorumWire.refusal(of: request, code))
+            }
             if origin == nil { driver.noteClusterExists() }
         }
         if case .beginQuorumEpoch(let body) = request { note(LeaderAddress(body, listener: listenerName)) }
@@ -152,7 +163,7 @@ public final class QuorumEndpoint: QuorumMessenger {
             guard let asked = waiting.removeValue(forKey: message.request) else { return }
             // Include the leader's address, because a new observer knows no voter's address.
             asked.respond(response.namingLeader { address(ofVoter: $0, for: asked.listener) })
-        } else if let request = wire.request(message)?.naming(origin) {
+        } else if let request = wire.request(message)?.naming(origin, namedElections) {
             let progress: () -> Void = { [weak self] in self?.driver.requestAdvanced(message) }
             peers?.send(request, to: message.receiver, progress: progress) { [weak self] result in
                 switch result {
@@ -162,6 +173,19 @@ public final class QuorumEndpoint: QuorumMessenger {
                 }
             }
         }
+    }
+
+    private var namedElections: ElectionHistory {
+        driver.hasLeader ? elections.suffix(Self.recentElectionCount) : elections
+    }
+
+    /// A node that has a quorum of its own stays in it. Requests of others never halt a node, because they
+    /// may come from the copies in a restore drill.
+    private func haltForOtherHistory(of node: Int32) {
+        guard driver.takesPart, !driver.hasLeader || driver.leaderID == node else { return }
+        driver.fail(
+            because: "the quorum has committed other records than this node; see dmq cluster health",
+            hasOutdatedMajority: true)
     }
 
     // MARK: Where the leader listens
@@ -216,6 +240,7 @@ public final class QuorumEndpoint: QuorumMessenger {
         } catch {
             // Of two processes with one node ID, the one without metadata has come second.
             if error == .answered(.duplicateVoter), driver.endOffset == .zero { driver.failAsDuplicate() }
+            if error == .answered(Self.otherHistory) { return haltForOtherHistory(of: request.receiver) }
             let isNew = loggedErrors.updateValue(error, forKey: request.receiver) != error
             // Usual while a node starts or stops, and when a bootstrap address is this node's own.
             let isPassing =

@@ -35,9 +35,17 @@ public enum QuorumRequest: Equatable, Sendable {
 
     /// Whether the response to `earlier` answers this request too.
     public func repeats(_ earlier: QuorumRequest) -> Bool {
-        guard case .fetch(var own) = self, case .fetch(let other) = earlier else { return self == earlier }
-        own.maxWaitMilliseconds = other.maxWaitMilliseconds
-        return own == other
+        // The tagged fields change when the leader has been silent for long.
+        switch (self, earlier) {
+        case (.fetch(var own), .fetch(let other)):
+            own.maxWaitMilliseconds = other.maxWaitMilliseconds
+            own.unknownTaggedFields = other.unknownTaggedFields
+            return own == other
+        case (.fetchSnapshot(var own), .fetchSnapshot(let other)):
+            own.unknownTaggedFields = other.unknownTaggedFields
+            return own == other
+        default: return self == earlier
+        }
     }
 
     private var preVote: KafkaProtocol.VoteRequest.PartitionData? {

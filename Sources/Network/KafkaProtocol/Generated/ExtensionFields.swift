@@ -397,6 +397,27 @@ public enum DoubtfulEpochField {
     }
 }
 
+/// In `BeginQuorumEpochRequest`: The last committed elections, as `ElectionHistory.numbers`.
+/// In `EndQuorumEpochRequest`: The last committed elections, as `ElectionHistory.numbers`.
+/// In `FetchRequest`: The last committed elections, as `ElectionHistory.numbers`.
+/// In `FetchSnapshotRequest`: The last committed elections, as `ElectionHistory.numbers`.
+/// In `FeatureLevelRecord`: With `metadata.version` in a snapshot: the last committed elections, as
+/// `ElectionHistory.numbers`.
+/// In `VoteRequest`: The last committed elections, as `ElectionHistory.numbers`.
+public enum ElectionsField {
+    public static let tag: UInt32 = 10124
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `ListOffsetsResponse.ListOffsetsPartitionResponse`: For `proposedSettings`: the records that would be
 /// deleted, and those that would be compacted.
 public enum EndangeredRecordsField {
