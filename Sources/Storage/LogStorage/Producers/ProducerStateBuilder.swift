@@ -113,7 +113,7 @@ struct ProducerStateBuilder {
         let file = try segment.fileForReading()
         let isRebuilt = rebuildFrom != nil
         if isRebuilt, segment.isSealed { segment.reopenTransactionIndex() }
-        let unchecked = segment.uncheckedBytes
+        let unchecked = segment.uncheckedBytes.bounds
         var scanner = try segment.scanner(
             from: floor, to: segment.byteCount,
             buffer: unchecked.upperBound > floor ? context.checksumBuffer : context.buffer)

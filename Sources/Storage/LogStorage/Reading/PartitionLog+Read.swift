@@ -78,7 +78,7 @@ extension PartitionLog {
                     access)
             }
             // No batch was found. Check whether that is because a damaged header has too low a base offset.
-            if let fault = try fault(inSegment: index, from: offset, upTo: end, access) {
+            if let fault = try fault(inSegment: index, from: offset, at: nil, upTo: end, access) {
                 throw fault.error(path: segment.filePath)
             }
             if let hole { throw hole.error(path: segment.filePath) }
@@ -158,7 +158,7 @@ extension PartitionLog {
             inSegment: index, from: start, notAbove: target, end: end, access)
         if position > target { try segment.requireRecords(start.position..<position, access) }
         if access.verifiesAll || segment.uncheckedBytes.overlaps(start.position..<position),
-            let fault = try fault(inSegment: index, from: offset, upTo: position, access)
+            let fault = try fault(inSegment: index, from: offset, at: start.position, upTo: position, access)
         {
             guard fault.position > start.position, fault.position < position else {
                 throw fault.error(path: segment.filePath)
@@ -192,11 +192,11 @@ extension PartitionLog {
     /// Verifies the batches that a read from `offset` up to the file position `limit` passes. Returns the
     /// first damaged one, or nil.
     private func fault(
-        inSegment index: Int, from offset: Offset, upTo limit: Int64, _ access: DiskAccess
+        inSegment index: Int, from offset: Offset, at start: Int64?, upTo limit: Int64, _ access: DiskAccess
     ) throws(LogError) -> OffsetOrder.Fault? {
         let segment = segments[index]
         return try segment.findFault(
-            from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset(ofSegment: index)),
+            from: offset, at: start, upTo: limit, end: (writtenEnd(of: segment), endOffset(ofSegment: index)),
             epochs: place.onSuspicion == nil ? nil : EpochCheck(self),
             buffer: lane.scanContext.checksumBuffer, access)
     }

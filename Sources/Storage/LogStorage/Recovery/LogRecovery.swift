@@ -239,7 +239,7 @@ struct LogRecovery {
         let buffer = IOBuffer(
             byteCount: Int(min(Int64(SegmentScanner.windowByteCount), max(fileByteCount, 4096))))
         var nextOffset = start?.offset ?? segment.baseOffset
-        segment.uncheckedBytes = 0..<(start?.position ?? 0)
+        segment.uncheckedBytes = UncheckedBytes(0..<(start?.position ?? 0))
         var scanner = try scanner(
             of: segment, file, from: OffsetPosition(offset: nextOffset, position: start?.position ?? 0),
             next: next, buffer)

@@ -23,6 +23,8 @@ struct BatchScanner {
 
     /// Beyond this position, only headers are read.
     var windowLimit = Int64.max
+    /// Batches that end at or before this position are not verified.
+    var verifiedEnd: Int64 = 0
     /// The damaged parts of the file, which the scan leaves out.
     private let faults: [SegmentFault]
     /// The position of the next of them, or else `endPosition`.
@@ -66,7 +68,7 @@ struct BatchScanner {
                 reason:
                     "a batch of \(header.byteCount) bytes, of which only \(endPosition - position) are there")
         }
-        if verifying { try verify(header) }
+        if verifying, position + Int64(header.byteCount) > verifiedEnd { try verify(header) }
         position += Int64(header.byteCount)
         lastBatchByteCount = header.byteCount
         if position >= intactEnd, !faults.isEmpty { skipFaults() }
@@ -96,7 +98,9 @@ struct BatchScanner {
         if position < windowStart || position + needed > windowStart + Int64(windowByteCount) {
             // A batch larger than the window is probably followed by another large one: read only its header.
             let isSmall = lastBatchByteCount < buffer.byteCount
-            try fillWindow(at: position, wanted: isSmall ? max(windowLimit - position, needed) : needed)
+            let skipsRecords = verifiedEnd - position > Int64(ScanContext.bufferByteCount)
+            let wanted = skipsRecords ? Int64(ScanContext.bufferByteCount) : windowLimit - position
+            try fillWindow(at: position, wanted: isSmall ? max(wanted, needed) : needed)
         }
         let start = Int(position - windowStart)
         guard start + Int(needed) <= windowByteCount else {

@@ -8,27 +8,33 @@ extension LogSegment {
     /// Marks the batches from `position` on for a check on their next read, because they may now come from
     /// the disk. The range has no end, because the kernel reads ahead.
     func distrustOffsets(from position: Int64 = 0) {
-        let start = uncheckedBytes.isEmpty ? position : min(position, uncheckedBytes.lowerBound)
-        uncheckedBytes = min(start, byteCount)..<byteCount
+        uncheckedBytes.insert(from: position, to: byteCount)
     }
 
     /// Verifies checksums and the order of offsets. The check starts before the batch that holds `offset` and
     /// ends at the file position `limit`.
     ///
     /// - Parameters:
+    ///   - sliceStart: the position of the batch that holds `offset`. Nil if none was found: batches that
+    ///     were verified before are then verified again.
     ///   - limit: a batch boundary.
     ///   - end: the position and offset at which the segment's written batches end.
     ///   - epochs: if given, leader epochs and the end of the segment are checked too. Only a `SegmentCheck`
     ///     can tell whether a fault in those is damage.
     /// - Returns: the first fault before `limit`, or that at the end of the segment.
     func findFault(
-        from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), epochs: EpochCheck?,
+        from offset: Offset, at sliceStart: Int64?, upTo limit: Int64, end: (position: Int64, offset: Offset),
+        epochs: EpochCheck?,
         buffer: IOBuffer, _ access: DiskAccess
     ) throws(LogError) -> OffsetOrder.Fault? {
         let start = try offsetIndex(near: offset, access).floor(offset: offset - 1)?.position ?? 0
-        let limit = access.verifiesAll ? limit : min(limit, uncheckedBytes.upperBound)
+        let limit = access.verifiesAll ? limit : min(limit, uncheckedBytes.bounds.upperBound)
         var scanner = try scanner(from: start, to: end.position, buffer: buffer, access)
         scanner.windowLimit = limit
+        if let sliceStart, start < limit {
+            let unchecked = uncheckedBytes.first(in: start..<limit) ?? limit
+            scanner.verifiedEnd = access.verifiesAll ? min(unchecked, sliceStart) : unchecked
+        }
         var order = OffsetOrder(from: baseOffset, to: end.offset)
         while scanner.position < limit || (scanner.position == limit && order.needsNextBatch) {
             let position = scanner.position
@@ -50,9 +56,9 @@ extension LogSegment {
         {
             return OffsetOrder.Fault(position: limit, reason: "the file ends before offset \(end.offset)")
         }
-        if start <= uncheckedBytes.lowerBound, limit > uncheckedBytes.lowerBound {
-            uncheckedBytes = min(limit, uncheckedBytes.upperBound)..<uncheckedBytes.upperBound
-        }
+        // The first batch of the scan stays unchecked: its offset was not compared with its predecessor's.
+        let first = start <= uncheckedBytes.bounds.lowerBound ? start : max(start, sliceStart ?? limit)
+        if first < limit { uncheckedBytes.remove(first..<limit) }
         return nil
     }
 }

@@ -34,7 +34,7 @@ final class LogSegment {
     private(set) var hasProvisionalIndex = false
     var health = SegmentHealth()
     /// The bytes that must be verified before a read returns them; see `findFault`.
-    var uncheckedBytes: Range<Int64> = 0..<0
+    var uncheckedBytes = UncheckedBytes()
     /// What is known to be in memory, for reads that must not wait for the disk.
     var cache = SegmentCache()
 
@@ -448,7 +448,7 @@ final class LogSegment {
         health.faults.removeAll { $0.positions.lowerBound >= position }
         health.mayEndEarly = false
         extendDigests()
-        uncheckedBytes = uncheckedBytes.clamped(to: 0..<position)
+        uncheckedBytes.truncate(to: position)
         byteCount = position
         allocatedByteCount = position
         byteCountSinceIndexEntry = 0
