@@ -12,6 +12,10 @@ struct FetchAnswer: Sendable {
     var logStartOffset = Offset(-1)
     /// The size of the records.
     fileprivate(set) var byteCount = 0
+    /// The size of records that were measured and not read, within the partition's limit.
+    var measuredByteCount = 0
+    /// Waiting would not make the partition's records more, although the log has more.
+    var isBehind = false
     /// The partition might have got more records into the response had it come first.
     var isCrowdedOut = false
     /// It has no records yet, because they are not in the page cache.
@@ -76,10 +80,13 @@ final class FetchItem: @unchecked Sendable {
         var slice: LogSlice?
         var abortedTransactions: [FetchResponse.AbortedTransaction]?
         var reason: String?
+        var room: FetchRoom?
+        var laneIndex = -1
+        var indexInBatch = 0
     }
 
     /// The approximate size of the object.
-    static let memoryByteCount = 320
+    static let memoryByteCount = 368
 
     /// Accessed one field at a time: a copy of the whole would retain all its references.
     private var values = Values()
@@ -94,6 +101,18 @@ final class FetchItem: @unchecked Sendable {
     var answer: FetchAnswer {
         @inline(__always) get { values.answer }
         @inline(__always) _modify { yield &values.answer }
+    }
+
+    /// The room that the response has for the partition's measured records; nil if it was given none.
+    var room: FetchRoom? {
+        get { values.room }
+        set { values.room = newValue }
+    }
+
+    /// The lane of its `FetchLaneBatch`, and its index there. The lane is -1 for a refused partition.
+    var seat: (lane: Int, index: Int) {
+        get { (values.laneIndex, values.indexInBatch) }
+        set { (values.laneIndex, values.indexInBatch) = newValue }
     }
 
     /// Nil with `read_uncommitted`.

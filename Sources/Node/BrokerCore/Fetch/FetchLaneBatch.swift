@@ -5,36 +5,16 @@ internal import RecordFormat
 internal import Replication
 internal import Synchronization
 
-/// What lanes have found for a fetch.
-struct FetchYield {
-    var byteCount = 0
-    /// Whether a partition needs a response now, regardless of `fetch.min.bytes`.
-    var isUrgent = false
-    /// Whether a partition has records that are not in memory yet.
-    var isCold = false
-
-    mutating func add(_ item: FetchItem) {
-        byteCount += item.answer.byteCount
-        isUrgent = isUrgent || item.answer.isUrgent
-        isCold = isCold || item.answer.isCold
-    }
-
-    mutating func add(_ other: FetchYield) {
-        byteCount += other.byteCount
-        isUrgent = isUrgent || other.isUrgent
-        isCold = isCold || other.isCold
-    }
-}
-
 /// The partitions of a fetch that belong to one lane, which reads them and wakes the fetch when they change.
 /// The object is reused for later fetches, see `RequestMemory`.
 final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     // @unchecked: the owner's lane uses it from `read` until `report`, and the connection's lane between
     // reads; that lane may read `operation` at any time. Partitions call it on the owner's lane at any
-    // time too, and then use only `watched` and the atomic `firstPart`.
+    // time too, and then use only `watched` and the atomic `firstPart`. Only the connection's lane uses
+    // `isWoken`.
 
     /// The values of one fetch. `begin` replaces them together, so none is left from the previous fetch.
-    private struct Fetch {
+    struct Fetch {
         var options = FetchOptions()
         /// The progress that a follower reports counts for the first read only.
         var isFirstRead = false
@@ -48,37 +28,50 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         var backfillByteCount = 0
         /// Whether a read has found records in tiered storage.
         var hasRemoteRecords = false
-    }
+        var pass = FetchPass.survey
+        /// The room that the current read has left.
+        var room = FetchRoom(byteCount: 0)
+        /// The number of items, from the first, that have room even if all earlier partitions are full.
+        var assuredCount = 0
+        /// The response's limit divided by its partitions; `Int.max` if this lane has all of them.
+        var evenShareByteCount = Int.max
+        /// Whether the current item is measured before it is read.
+        var measures = false
+        /// The last read has left no records and no loads, and each partition reports its next change. The
+        /// answers of the others stay valid.
+        var isWatching = false
 
-    /// The room that is left in the response for one partition.
-    private struct Room {
-        let byteCount: Int
-        /// No earlier partition has records, so a batch is sent even if it exceeds the limits.
-        let isFirst: Bool
+        /// Whether records may have to wait for more.
+        var collects: Bool { mayWait && options.minimumByteCount > 1 }
     }
 
     /// The approximate size of the object without its lists.
-    private static let memoryByteCount = 224
+    private static let memoryByteCount = 352
 
     /// The lane of the connection.
     private let home: BrokerLane
     private let homeService: FetchService
     /// The lane of the partitions.
-    private let owner: BrokerLane
+    let owner: BrokerLane
     /// The owner's.
-    private let coldFetches: ColdFetches
+    let coldFetches: ColdFetches
     /// The index of the owner.
     let laneIndex: Int
     /// Nil between requests. Not part of `fetch`, because both lanes read it while the owner changes that.
     private var operation: FetchOperation?
-    private var fetch = Fetch()
+    var fetch = Fetch()
     /// Empty between fetches; keeps its memory.
     private(set) var items: [FetchItem] = []
     /// The number under which the first item waits at its partition. Partitions keep the waiters of answered
     /// fetches for a while, so numbers continue from fetch to fetch: all lower ones are finished.
     private let firstPart = Atomic(0)
-    /// Which items wait at their partitions, and the number of the first.
-    private var watched: (firstPart: Int, items: [Bool]) = (0, [])
+    /// Without a session: the number of the first item, which items wait at their partitions, and the indexes
+    /// of those that were woken since the last survey.
+    private var watched: (firstPart: Int, items: [Bool], woken: [Int]) = (0, [], [])
+    /// While `isWatching`: the indexes of the items that the next survey has to read.
+    private var changed: [Int] = []
+    /// A partition has changed, or a load has ended, since the last survey began.
+    private var isWoken = false
 
     init(home: BrokerLane, owner: BrokerLane) {
         self.home = home
@@ -97,13 +90,43 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     }
 
     /// Adds a partition: before the first read, or in a session between two reads.
-    func add(_ item: FetchItem) { items.append(item) }
+    /// - Parameter isAssured: see `Fetch.assuredCount`.
+    func add(_ item: FetchItem, isAssured: Bool) {
+        item.seat = (laneIndex, items.count)
+        noteChange(at: items.count)
+        items.append(item)
+        if isAssured { fetch.assuredCount = items.count }
+    }
 
-    /// Has the owner read the partitions, and tell the operation what it has found. If they have fewer bytes
-    /// than `fetch.min.bytes`, the operation is woken when one of them has more.
-    /// - Parameter mayWait: whether another read can follow.
-    func read(mayWait: Bool) {
-        fetch.mayWait = mayWait
+    /// The session has heard of a change in the partition of an item. No read may be under way.
+    func noteChange(at index: Int) { if fetch.isWatching { changed.append(index) } }
+
+    /// Has the owner survey the partitions, unless none has changed, and tells the operation what they have.
+    /// If that is less than `fetch.min.bytes`, the operation is woken when one of them has more.
+    /// - Parameters:
+    ///   - mayWait: whether another survey can follow.
+    ///   - evenShareByteCount: see `Fetch.evenShareByteCount`.
+    func survey(mayWait: Bool, evenShareByteCount: Int) {
+        // The last survey covers all partitions: a session that has ended the fetch reports no changes.
+        if !mayWait { fetch.isWatching = false }
+        if fetch.isWatching && !isWoken && changed.isEmpty { return report() }
+        isWoken = false
+        (fetch.pass, fetch.mayWait, fetch.evenShareByteCount) = (.survey, mayWait, evenShareByteCount)
+        read()
+    }
+
+    /// Has the owner read measured records, if the pass includes any, and tells the operation.
+    func readMeasured(_ pass: FetchPass) {
+        fetch.pass = pass
+        if fetch.yield.measuredByteCount > 0 && items.contains(where: isInPass) { read() } else { report() }
+    }
+
+    private func isInPass(_ item: FetchItem) -> Bool {
+        if case .allotted = fetch.pass { item.room != nil } else { item.answer.measuredByteCount > 0 }
+    }
+
+    @inline(__always)
+    private func read() {
         if owner === home {
             if !owner.incoming.isEmpty && awaitsArrival() { return }
             readAll()
@@ -114,19 +137,24 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         }
         // The owner's lane has stopped.
         for item in items { item.setAnswer(FetchAnswer(.notLeaderOrFollower)) }
-        operation?.finishReading(FetchYield(isUrgent: true))
+        fetch.yield = FetchYield(isUrgent: true)
+        report()
     }
 
     private func report() { operation?.finishReading(fetch.yield) }
 
     /// A wake-up that was under way when a fetch ended reaches the next fetch. That only costs it a read.
-    private func wake() { operation?.wake() }
+    private func wake() {
+        isWoken = true
+        operation?.wake()
+    }
 
     /// Returns the object to the lane's memory for a later fetch. No read may be under way.
     func retire() {
         firstPart.add(items.count, ordering: .relaxed)
         operation = nil
         items.clearForReuse()
+        if !changed.isEmpty { changed.clearForReuse() }
         homeService.batches[laneIndex].keep(
             self, byteCount: Self.memoryByteCount + items.reservedByteCount)
     }
@@ -149,32 +177,74 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     }
 
     private func readAll() {
-        var yield = FetchYield()
+        guard case .survey = fetch.pass else { return readMeasuredItems() }
         (fetch.postponedByteCount, fetch.backfillByteCount) = (0, 0)
-        for (index, item) in items.enumerated() where !isUnchanged(item, index) {
-            let room = Room(
-                byteCount: fetch.options.maximumByteCount - yield.byteCount, isFirst: yield.byteCount == 0)
-            do throws(ReplicaError) {
-                if let follower = fetch.options.replica {
-                    try readForFollower(item, follower, room)
-                } else {
-                    try readForConsumer(item, room)
-                }
-            } catch {
-                item.setAnswer(FetchAnswer(ErrorMapping.code(error)))
-                item.reason = "\(error)"
-                if case .log(_, .offsetOutOfRange(_, let start, _)) = error {
-                    item.answer.logStartOffset = start
-                }
-            }
-            yield.add(item)
+        fetch.room = FetchRoom(byteCount: fetch.options.maximumByteCount)
+        while let index = watched.woken.popLast() { noteChange(at: index) }
+        if fetch.isWatching {
+            if changed.count > 1 { changed.sort() }
+            for next in changed.indices { surveyItem(at: changed[next]) }
+        } else {
+            fetch.yield = FetchYield()
+            for index in items.indices { surveyItem(at: index) }
         }
-        // The budget, not a lack of records, keeps a backfill's response small.
-        if fetch.backfillByteCount > 0 || fetch.hasRemoteRecords { yield.isUrgent = true }
-        fetch.yield = yield
         fetch.isFirstRead = false
-        let isShort = fetch.mayWait && yield.byteCount < fetch.options.minimumByteCount
-        if !yield.isUrgent && (isShort || yield.isCold && yield.byteCount == 0) { waitAtPartitions() }
+        finishPass()
+    }
+
+    @inline(__always)
+    private func surveyItem(at index: Int) {
+        let item = items[index]
+        if fetch.isWatching {
+            fetch.yield.measuredByteCount -= item.answer.measuredByteCount
+        } else if isUnchanged(item, index) {
+            return
+        }
+        fetch.measures = fetch.collects || index >= fetch.assuredCount && fetch.evenShareByteCount != .max
+        read(item, fetch.room)
+    }
+
+    @inline(never)
+    private func readMeasuredItems() {
+        (fetch.measures, fetch.isWatching) = (false, false)
+        // The survey has counted loaded records as put off, and must not keep those with room from loading.
+        if case .remaining(let room) = fetch.pass { fetch.room = room } else { fetch.postponedByteCount = 0 }
+        for item in items where isInPass(item) {
+            fetch.yield.measuredByteCount -= item.answer.measuredByteCount
+            read(item, item.room.take() ?? fetch.room)
+        }
+        finishPass()
+    }
+
+    private func read(_ item: FetchItem, _ room: FetchRoom) {
+        do throws(ReplicaError) {
+            if let follower = fetch.options.replica {
+                try readForFollower(item, follower, room)
+            } else {
+                try readForConsumer(item, room)
+            }
+        } catch {
+            item.setAnswer(FetchAnswer(ErrorMapping.code(error)))
+            item.reason = "\(error)"
+            if case .log(_, .offsetOutOfRange(_, let start, _)) = error { item.answer.logStartOffset = start }
+        }
+        fetch.room.use(item.answer.byteCount)
+        fetch.yield.add(item)
+    }
+
+    /// Waits at the partitions if the fetch may go on.
+    private func finishPass() {
+        // The budget, not a lack of records, keeps a backfill's response small.
+        if fetch.backfillByteCount > 0 || fetch.hasRemoteRecords { fetch.yield.isUrgent = true }
+        let yield = fetch.yield
+        var isShort = false
+        if case .survey = fetch.pass {
+            isShort = fetch.mayWait && !yield.satisfies(fetch.options.minimumByteCount)
+        }
+        if isShort || !yield.isUrgent && yield.isCold && yield.byteCount == 0 { waitAtPartitions() }
+        // A follower is not woken by the high watermark or the end of a throttle, so it reads all again.
+        fetch.isWatching = isShort && yield.byteCount == 0 && !yield.isCold && fetch.options.replica == nil
+        if !changed.isEmpty { changed.clearForReuse() }
     }
 
     /// Whether a consumer had all records of the partition at the last read, and has not been woken by it.
@@ -183,259 +253,6 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         !fetch.isFirstRead && fetch.options.replica == nil
             && watched.firstPart == firstPart.load(ordering: .relaxed) && index < watched.items.count
             && watched.items[index] && isAtCommittedEnd(item)
-    }
-
-    // MARK: One function for each kind of reader
-
-    /// A consumer reads up to the high watermark or the last stable offset, from the leader or a follower.
-    private func readForConsumer(_ item: FetchItem, _ room: Room) throws(ReplicaError) {
-        let replica = try replica(item.topicPartition, leaderEpoch: item.asked.leaderEpoch)
-        if replica.isDeleted { throw .unknownPartition(item.topicPartition) }
-        if rejectsTopicID(of: item, replica.topicID) { return }
-        if fetch.options.consumer != nil, redirectsToRack(item, from: replica) { return }
-        if fetch.options.mayReturnToLeader, returnsToLeader(item, from: replica) { return }
-        let (offset, epoch) = (item.asked.fetchOffset, item.asked.lastFetchedEpoch)
-        if let diverging = replica.divergence(from: offset, lastFetchedEpoch: epoch) {
-            return item.setAnswer(FetchAnswer(diverging, replica.log))
-        }
-        // A fetch that waits for more reads the same records again.
-        let counted = item.answer.byteCount
-        try readRecords(item, from: replica, room)
-        if item.answer.byteCount != counted {
-            replica.noteConsumed(byteCount: item.answer.byteCount - counted)
-        }
-        if item.sessionPart != nil && isAtCommittedEnd(item) { markComplete(item, at: replica) }
-    }
-
-    /// A consumer that names its rack gets no records from the leader if a replica is closer (KIP-392).
-    /// - Returns: whether the item has its answer.
-    private func redirectsToRack(_ item: FetchItem, from replica: any ReadableReplica) -> Bool {
-        guard let consumer = fetch.options.consumer, let leader = replica as? LeaderReplica,
-            let preferred = consumer.preferredReplica(of: leader, from: item.asked.fetchOffset, owner.core)
-        else { return false }
-        item.setAnswer(FetchAnswer(forConsumerOf: leader.log))
-        item.answer.preferredReplica = preferred
-        return true
-    }
-
-    /// A follower that may get no more records names the leader as the preferred replica. Clients would
-    /// otherwise stay for minutes.
-    /// - Returns: whether the item has its answer.
-    private func returnsToLeader(_ item: FetchItem, from replica: any ReadableReplica) -> Bool {
-        guard let follower = replica as? FollowerReplica, let leader = follower.leader,
-            owner.core.peerView.isCutOff || !follower.assignment.inSyncReplicas.contains(owner.core.nodeID)
-        else { return false }
-        item.setAnswer(FetchAnswer(forConsumerOf: follower.log))
-        item.answer.preferredReplica = leader
-        return true
-    }
-
-    /// A follower reports its progress, and reads up to the log end offset of the leader.
-    private func readForFollower(
-        _ item: FetchItem, _ follower: FetchingReplica, _ room: Room
-    ) throws(ReplicaError) {
-        let (core, asked) = (owner.core, item.asked)
-        let leader = try core.leader(of: item.topicPartition, leaderEpoch: asked.leaderEpoch)
-        if rejectsTopicID(of: item, leader.topicID) { return }
-        let diverging =
-            fetch.isFirstRead
-            ? try leader.takeProgress(progress(asked, follower), now: core.monotonicTime)
-            : leader.divergence(of: progress(asked, follower))
-        if let diverging { return item.setAnswer(FetchAnswer(diverging, leader.log)) }
-        // The follower only reports its progress.
-        if asked.maxBytes == 0 { return item.setAnswer(FetchAnswer(leader.log)) }
-        if leader.isThrottled(follower: follower.nodeID),
-            let pause = core.replicas.throttles.leader.pause(now: core.monotonicTime)
-        {
-            item.setAnswer(FetchAnswer(leader.log))
-            item.answer.throttlePause = pause
-            return
-        }
-        // A replica that catches up must not inherit damage, wherever the bytes come from.
-        try readRecords(item, from: leader, room, verifies: !leader.inSyncReplicas.contains(follower.nodeID))
-        if item.sessionPart != nil, isAtCommittedEnd(item), asked.fetchOffset == leader.log.writtenEndOffset,
-            leader.hasAllInSync(follower: follower.nodeID)
-                // With few partitions, reading them again is cheap and brings the follower in sync sooner.
-                || items.count > SlicedWork.sliceBudget && leader.park(follower: follower.nodeID)
-        {
-            markComplete(item, at: leader)
-        }
-        item.answer.isThrottled = leader.assignment.isThrottledAsLeader
-        // Records were deleted while the fetch waited. The follower must hear of it to delete them too.
-        item.answer.hasDeletion =
-            !fetch.isFirstRead && asked.logStartOffset >= .zero
-            && asked.logStartOffset < item.answer.logStartOffset
-            && asked.logStartOffset < leader.log.earliestOffset
-    }
-
-    // MARK: Steps that all readers share
-
-    /// Followers, and consumers before version 11, read from the leader only.
-    private func replica(
-        _ partition: TopicPartition, leaderEpoch: LeaderEpoch
-    ) throws(ReplicaError) -> any ReadableReplica {
-        fetch.options.mayReadFollowers
-            ? try owner.core.replica(of: partition, leaderEpoch: leaderEpoch)
-            : try owner.core.leader(of: partition, leaderEpoch: leaderEpoch)
-    }
-
-    /// Answers with an error if the request means another topic of the same name.
-    /// - Returns: whether the item has its answer.
-    @inline(__always)
-    private func rejectsTopicID(of item: FetchItem, _ actual: @autoclosure () -> TopicID) -> Bool {
-        if item.topicID == .none || item.topicID == actual() { return false }
-        item.setAnswer(FetchAnswer(.inconsistentTopicID))
-        return true
-    }
-
-    /// Finds the records from the fetch offset on that fit into the response.
-    @inline(__always)
-    private func readRecords(
-        _ item: FetchItem, from replica: any ReadableReplica, _ room: Room, verifies: Bool = false
-    ) throws(ReplicaError) {
-        let limit = max(0, min(Int(item.asked.maxBytes), room.byteCount))
-        if !coldFetches.isEmpty && isKnownCold(item, room) { return postpone(item, of: replica) }
-        do throws(ReplicaError) {
-            let access = owner.core.coldReads.access
-            try search(item, in: replica, limit: limit, verifies ? access.verifying : access)
-            if !coldFetches.isEmpty { coldFetches.forget(place(of: item)) }
-        } catch {
-            guard case .log(_, .notInMemory(let read)) = error else {
-                return try readRemote(item, from: replica, limit: limit, room, after: error)
-            }
-            guard try mustBlock(item, for: read, room) else { return postpone(item, of: replica) }
-            try search(item, in: replica, limit: limit, .blocking)
-        }
-        item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)
-        item.answer.topicNumber = replica.topicNumber
-        // The log returns at least one whole batch, but only the first of a response may exceed the limit.
-        let fits = room.isFirst || item.answer.byteCount <= limit
-        if item.answer.isBackfill { return takeBackfill(item, of: replica.log, fits: fits) }
-        if !fits { item.dropRecords() }
-    }
-
-    /// Finds the slice, and the aborted transactions in it.
-    @inline(__always)
-    private func search(
-        _ item: FetchItem, in replica: any ReadableReplica, limit: Int, _ access: DiskAccess
-    ) throws(ReplicaError) {
-        coldFetches.isSearching = !access.isBlocking
-        defer { coldFetches.isSearching = false }
-        item.setReadResult(
-            try replica.read(
-                from: item.asked.fetchOffset, maximumByteCount: limit, limit: fetch.options.isolation,
-                access: access))
-        if fetch.options.wantsAborted { item.abortedTransactions = try aborted(item, replica.log, access) }
-    }
-
-    /// Whether the fetch offset is the high watermark, or with `read_committed` the last stable offset.
-    @inline(__always)
-    private func isAtCommittedEnd(_ item: FetchItem) -> Bool {
-        item.asked.fetchOffset
-            == (fetch.options.wantsAborted ? item.answer.lastStableOffset : item.answer.highWatermark)
-    }
-
-    /// The reader has all records: its session skips the partition until the replica changes.
-    private func markComplete(_ item: FetchItem, at replica: any ReadableReplica) {
-        guard let part = item.sessionPart else { return }
-        item.answer.isComplete = true
-        wait(part, at: replica)
-    }
-
-    private func progress(_ part: FlatFetchRequest.Partition, _ replica: FetchingReplica) -> FollowerProgress
-    {
-        FollowerProgress(
-            nodeID: replica.nodeID, brokerEpoch: replica.brokerEpoch, fetchOffset: part.fetchOffset,
-            syncedEndOffset: part.syncedEndOffset, logStartOffset: part.logStartOffset,
-            lastFetchedEpoch: part.lastFetchedEpoch, requestNumber: replica.requestNumber)
-    }
-
-    private func aborted(
-        _ item: FetchItem, _ log: PartitionLog, _ access: DiskAccess
-    ) throws(ReplicaError) -> [FetchResponse.AbortedTransaction] {
-        guard let slice = item.slice else { return [] }
-        do throws(LogError) {
-            return try log.abortedTransactions(
-                from: item.asked.fetchOffset, upTo: slice.nextOffset, access: access
-            ).map {
-                FetchResponse.AbortedTransaction(producerID: $0.producerID, firstOffset: $0.firstOffset)
-            }
-        } catch {
-            throw .log(item.topicPartition, error)
-        }
-    }
-
-    // MARK: Records that are not in memory
-
-    private func place(of item: FetchItem) -> ColdFetches.Place {
-        ColdFetches.Place(partition: item.topicPartition, offset: item.asked.fetchOffset)
-    }
-
-    /// A fetch of thousands of cold partitions loads only what its next responses can take.
-    private func mayLoad(_ room: Room) -> Bool {
-        fetch.postponedByteCount == 0 && room.isFirst
-            || fetch.postponedByteCount < min(room.byteCount, ReadBudget.fetchLoadByteCount)
-    }
-
-    private func isKnownCold(_ item: FetchItem, _ room: Room) -> Bool {
-        coldFetches.postpones(place(of: item), for: self, mayLoad: mayLoad(room))
-    }
-
-    /// Starts the load that a read needs, if the fetch has room for it.
-    /// - Returns: true if loads do not help, so that the lane has to wait for the disk.
-    private func mustBlock(_ item: FetchItem, for read: DiskRead, _ room: Room) throws(ReplicaError) -> Bool {
-        switch coldFetches.remedy(at: place(of: item), read, for: self, mayLoad: mayLoad(room)) {
-        case .postpone: return false
-        case .block: return true
-        case .fail(let error): throw .log(item.topicPartition, error)
-        }
-    }
-
-    /// Answers without records. In a session the partition moves ahead of those that were served.
-    private func postpone(_ item: FetchItem, of replica: any ReadableReplica) {
-        item.setAnswer(
-            fetch.options.replica == nil ? FetchAnswer(forConsumerOf: replica.log) : FetchAnswer(replica.log))
-        item.answer.isCold = true
-        item.answer.isCrowdedOut = true
-        if fetch.options.wantsAborted { item.abortedTransactions = [] }
-        fetch.postponedByteCount += max(Int(item.asked.maxBytes), ReadBudget.smallestLoadByteCount)
-    }
-
-    /// Keeps a slice that was loaded from the disk if the budget of the response allows it.
-    private func takeBackfill(_ item: FetchItem, of log: PartitionLog, fits: Bool) {
-        let budget = log.directory.readBudget.responseByteCount(now: owner.core.lane.now)
-        let total = fetch.backfillByteCount + item.answer.byteCount
-        guard let slice = item.slice, fits, fetch.backfillByteCount == 0 || total <= budget else {
-            fetch.postponedByteCount += item.answer.byteCount
-            return item.dropRecords()
-        }
-        fetch.backfillByteCount = total
-        owner.core.coldReads.continueBackfill(of: log, with: slice)
-    }
-
-    /// Serves a consumer whose offset is below the local log from tiered storage. Rethrows other errors.
-    @inline(never)
-    private func readRemote(
-        _ item: FetchItem, from replica: any ReadableReplica, limit: Int, _ room: Room,
-        after error: ReplicaError
-    ) throws(ReplicaError) {
-        guard case .log(_, .offsetOutOfRange(let offset, let start, _)) = error, offset < start,
-            fetch.options.replica == nil, replica.log.isTiered
-        else { throw error }
-        let records = try owner.readRemote(
-            replica, from: offset, maximumByteCount: limit, for: self, wake: wakeFromOwner)
-        guard let records else { return postpone(item, of: replica) }
-        item.setRemoteRecords(records.slice, of: replica.log)
-        if fetch.options.wantsAborted {
-            item.abortedTransactions = records.abortedTransactions.map {
-                FetchResponse.AbortedTransaction(producerID: $0.producerID, firstOffset: $0.firstOffset)
-            }
-        }
-        item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)
-        item.answer.topicNumber = replica.topicNumber
-        if !room.isFirst && item.answer.byteCount > limit { item.dropRecords() }
-        // More records follow the chunk, so waiting for `fetch.min.bytes` would gain nothing.
-        if item.answer.byteCount > 0 { fetch.hasRemoteRecords = true }
     }
 
     // MARK: Waiting at the partitions
@@ -447,7 +264,10 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             watched.items.clearForReuse()
         }
         while watched.items.count < items.count { watched.items.append(false) }
-        for (index, item) in items.enumerated() where !watched.items[index] && !item.answer.isComplete {
+        for next in 0..<(fetch.isWatching ? changed.count : items.count) {
+            let index = fetch.isWatching ? changed[next] : next
+            let item = items[index]
+            if watched.items[index] || item.answer.isComplete { continue }
             guard let replica = try? replica(item.topicPartition, leaderEpoch: .none) else { continue }
             if let part = item.sessionPart {
                 wait(part, at: replica)
@@ -458,7 +278,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         }
     }
 
-    private func wait(_ part: FetchSessionPart, at replica: any ReadableReplica) {
+    func wait(_ part: FetchSessionPart, at replica: any ReadableReplica) {
         part.wait(at: replica, limit: fetch.options.isolation, on: owner.core.lane, for: home.core.lane)
     }
 
@@ -467,6 +287,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     func partitionAdvanced(part: Int) {
         // The part is not finished, so `watched` still describes its fetch.
         watched.items[part - watched.firstPart] = false
+        watched.woken.append(part - watched.firstPart)
         wakeFromOwner()
     }
 

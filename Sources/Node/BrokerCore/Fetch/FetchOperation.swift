@@ -31,10 +31,13 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
         var yield = FetchYield()
         /// `PartitionPlacement.version` when the items were given to their lanes.
         var placementVersion = 0
+        var pass = FetchPass.survey
+        /// The sum of the size limits of the partitions.
+        var askedByteCount = 0
     }
 
     /// The approximate size of the object without its lists.
-    private static let memoryByteCount = 256
+    private static let memoryByteCount = 304
     /// The idle time as a multiple of the wait time.
     private static let idleFactor: Int64 = 20
     /// How long a fetch waits for the disk beyond its wait time: well below the request time-outs of clients.
@@ -51,6 +54,8 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
     /// In a session: its active partitions, in the same order.
     private var items: [FetchItem] = []
     private var batches: [FetchLaneBatch] = []
+    /// In a session: the indexes of the items whose partitions have changed since the last survey began.
+    private var changedItems: [Int] = []
 
     init(_ broker: BrokerLane) {
         self.broker = broker
@@ -90,12 +95,14 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
     @inline(__always)
     private func addToBatch(_ item: FetchItem) {
         let lane = broker.placement.lane(of: item.topicPartition)
-        for batch in batches where batch.laneIndex == lane { return batch.add(item) }
+        fetch.askedByteCount += max(Int(item.asked.maxBytes), 0)
+        let isAssured = fetch.askedByteCount <= fetch.options.maximumByteCount
+        for batch in batches where batch.laneIndex == lane { return batch.add(item, isAssured: isAssured) }
         let batch =
             service.batches[lane].popLast()
             ?? FetchLaneBatch(home: broker, owner: broker.siblings.all[lane])
         batch.begin(self, fetch.options, isFirstRead: fetch.state == .preparing)
-        batch.add(item)
+        batch.add(item, isAssured: isAssured)
         batches.append(batch)
     }
 
@@ -111,12 +118,18 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
     /// changes up to that moment.
     private func addActiveSessionParts() {
         guard let session = fetch.session, session.fetch === self else { return }
-        let active = session.active
-        for part in active { part.hasChanges = false }
-        let added = active[items.count...]
+        while let index = changedItems.popLast() {
+            items[index].sessionPart?.hasChanges = false
+            let seat = items[index].seat
+            batches.first { $0.laneIndex == seat.lane }?.noteChange(at: seat.index)
+        }
+        let added = session.active[items.count...]
         if added.isEmpty { return }
         let readable = fetch.options.readable(added.map(\.part.topic), context)
-        for part in added { add(part.part, of: part, readable: readable) }
+        for part in added {
+            (part.hasChanges, part.itemIndex) = (false, items.count)
+            add(part.part, of: part, readable: readable)
+        }
     }
 
     // MARK: Events
@@ -141,6 +154,9 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
 
     /// A partition may have more to read.
     func wake() { handle(.wakeUp) }
+
+    /// The session reports the first change of an item's partition since the last survey began.
+    func noteChange(ofItem index: Int) { changedItems.append(index) }
 
     /// Called from the lane's queue of woken fetches. The entry may be that of an earlier fetch.
     func readAgain() {
@@ -180,21 +196,28 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
         if fetch.placementVersion != broker.placement.version { regroup() }
         if !isFirst { addActiveSessionParts() }
         let mayWait = fetch.deadline.isAhead || mayBecomeIdle
+        let share = batches.count > 1 ? fetch.options.maximumByteCount / items.count : .max
+        askLanes(for: .survey) { $0.survey(mayWait: mayWait, evenShareByteCount: share) }
+    }
+
+    @inline(__always)
+    private func askLanes(for pass: FetchPass, _ ask: (FetchLaneBatch) -> Void) {
+        fetch.pass = pass
         // One more than there are lanes, so that the read cannot finish inside the loops.
         fetch.pendingBatchCount = batches.count + 1
         fetch.yield = FetchYield()
         // Other lanes first, which then read while this one does.
-        for batch in batches where batch.laneIndex != broker.index { batch.read(mayWait: mayWait) }
-        for batch in batches where batch.laneIndex == broker.index { batch.read(mayWait: mayWait) }
+        for batch in batches where batch.laneIndex != broker.index { ask(batch) }
+        for batch in batches where batch.laneIndex == broker.index { ask(batch) }
         finishReading(FetchYield())
     }
 
     /// A partition has moved to another lane since the last read, so the items are handed out again.
     private func regroup() {
         fetch.placementVersion = broker.placement.version
-        let grouped = batches.flatMap(\.items)
+        fetch.askedByteCount = 0
         while let batch = batches.popLast() { batch.retire() }
-        for item in grouped { addToBatch(item) }
+        for item in items where item.seat.lane >= 0 { addToBatch(item) }
     }
 
     /// A lane has read its partitions.
@@ -203,14 +226,45 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
         fetch.pendingBatchCount -= 1
         if fetch.pendingBatchCount > 0 { return }
         if context.connection.isClosed { return handle(.readFoundClosed) }
+        var isDue = true
+        if case .survey = fetch.pass {
+            isDue = fetch.yield.satisfies(fetch.options.minimumByteCount) || !fetch.deadline.isAhead
+        }
+        if isDue && fetch.yield.measuredByteCount > 0 && readsMeasured() { return }
         if fetch.yield.isCold && waitsForLoad() { return }
-        let hasEnough = fetch.yield.isUrgent || fetch.yield.byteCount >= fetch.options.minimumByteCount
-        if hasEnough || !fetch.deadline.isAhead {
+        if isDue {
             return handle(isCaughtUp ? .readFoundCaughtUp : .readFoundAnswer)
         }
         beginWaiting()
         handle(.readFoundTooLittle)
         if fetch.options.replica != nil { waitForThrottle() }
+    }
+
+    /// Has the lanes read the measured records that the response has room for.
+    /// - Returns: false if the response is complete without another pass.
+    @inline(never)
+    private func readsMeasured() -> Bool {
+        if fetch.placementVersion != broker.placement.version {
+            read(isFirst: false)
+            return true
+        }
+        var room = FetchRoom(byteCount: fetch.options.maximumByteCount)
+        let pass: FetchPass
+        switch fetch.pass {
+        case .survey:
+            for item in items where room.byteCount > 0 || room.isFirst {
+                if item.answer.measuredByteCount > 0 { item.room = room }
+                room.use(item.answer.byteCount + item.answer.measuredByteCount)
+            }
+            pass = .allotted
+        case .allotted where fetch.yield.isCold || fetch.yield.byteCount == 0:
+            room.use(fetch.yield.byteCount)
+            room.byteCount /= batches.count
+            pass = .remaining(room)
+        case .allotted, .remaining: return false
+        }
+        askLanes(for: pass) { $0.readMeasured(pass) }
+        return true
     }
 
     private func beginWaiting() {
@@ -331,13 +385,14 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
     private func retire() {
         while let batch = batches.popLast() { batch.retire() }
         while let item = items.popLast() { item.retire(service) }
+        if !changedItems.isEmpty { changedItems.clearForReuse() }
         fetch.session = nil
         current.take()?.retire()
         service.operations.keep(self, byteCount: Self.memoryByteCount + items.reservedByteCount)
     }
 
-    /// Drops records beyond the size limit of the response. Each lane applies the whole limit, so together
-    /// they can exceed it.
+    /// Drops records beyond the size limit of the response. Lanes can exceed it with their first batches,
+    /// with small reads, and with records that have arrived since they were measured.
     private func trim() {
         var left = fetch.options.maximumByteCount
         var isFirst = true

@@ -120,6 +120,7 @@ final class FetchSession {
 
     /// A partition may have more to read.
     func noteChange(of part: FetchSessionPart) {
+        if part.isActive && !part.hasChanges { fetch?.noteChange(ofItem: part.itemIndex) }
         part.hasChanges = true
         activate(part)
         fetch?.wake()

@@ -15,6 +15,8 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
     var isActive = true
     /// The partition has changed since the last read began.
     var hasChanges = false
+    /// The index of its item in the last fetch that has read it.
+    var itemIndex = 0
     /// As the client was last told; -2 before it was told anything.
     private var highWatermark = Offset(-2)
     private var logStartOffset = Offset(-2)

@@ -9,6 +9,9 @@ public struct DiskAccess: Sendable {
     let trustNanoseconds: UInt64
     /// Whether even batches that were just written are verified.
     private(set) var verifiesAll = false
+    /// Whether a read returns its first batch even if that exceeds the size limit. If not, it returns no
+    /// slice then, and does not verify the batch.
+    public var mayExceedLimit = true
 
     /// The same access for a reader that builds lasting state from the batches, such as a new replica.
     public var verifying: DiskAccess {

@@ -25,6 +25,16 @@ extension LogSlice {
     }
 }
 
+/// What a read would find; see `PartitionLog.extent`.
+public struct LogExtent: Sendable {
+    /// The bytes that the reader may see in the segment of its offset.
+    public let byteCount: Int
+    /// Whether the reader may also see records of a later segment, so that `byteCount` will not grow.
+    public let isInOlderSegment: Bool
+    /// Whether the first batch was loaded from the disk.
+    public let isLoaded: Bool
+}
+
 /// The offset up to which a read may return records.
 public enum ReadLimit: Sendable {
     /// Read all written records. For followers, recovery and tools.

@@ -7,7 +7,7 @@ extension PartitionLog {
     ///
     /// The slice begins with the batch that holds `offset` (or, where compaction left a gap, the next one)
     /// and ends at a batch boundary, within one segment. It holds at most `maximumByteCount` bytes, but
-    /// always at least one batch, so that a reader makes progress.
+    /// always at least one batch, so that a reader makes progress (see `DiskAccess.mayExceedLimit`).
     ///
     /// - Parameter limit: how far the reader may see.
     /// - Throws: `offsetOutOfRange` below the log start or above the log end; `corrupt` where the log is
@@ -34,6 +34,37 @@ extension PartitionLog {
             lastStableOffset: lastStableOffset, logEndOffset: logEndOffset)
     }
 
+    /// Measures what `read` would find without a size limit. No batch is verified, and no file is read for a
+    /// reader that continues where it ended.
+    /// - Returns: nil if there are no records, or if only `read` can tell: it needs a load, passes a gap, or
+    ///   fails.
+    public func extent(from offset: Offset, limit: ReadLimit, access: DiskAccess) -> LogExtent? {
+        let upperBound = upperBound(limit)
+        guard offset < upperBound, offset >= logStartOffset, cutTarget == nil, (try? checkUsable()) != nil,
+            let index = segments.floorIndex(offset)
+        else { return nil }
+        let segment = segments[index]
+        guard segment.health.faults.isEmpty, (try? beginRead(of: segment, at: index, access)) != nil,
+            let end = try? endPosition(inSegment: index, upperBound: upperBound, access),
+            let start = try? locate(offset, in: segment, endPosition: end, access)
+        else { return nil }
+        if start.baseOffset == offset {
+            readPositions.note(offset, position: start.position, inSegment: segment.baseOffset, after: offset)
+        }
+        return LogExtent(
+            byteCount: Int(end - start.position),
+            isInOlderSegment: index + 1 < segments.count && segments[index + 1].baseOffset < upperBound,
+            isLoaded: segment.cache.backfill?.contains(start.position) == true)
+    }
+
+    @inline(__always)
+    private func beginRead(of segment: LogSegment, at index: Int, _ access: DiskAccess) throws(LogError) {
+        try segment.beginRead(access)
+        if !access.isBlocking && index == segments.count - 1 {
+            segment.cache.noteEnd(position: commit.pendingPosition, offset: writtenEndOffset, access)
+        }
+    }
+
     private func upperBound(_ limit: ReadLimit) -> Offset {
         switch limit {
         case .logEnd: writtenEndOffset
@@ -55,15 +86,13 @@ extension PartitionLog {
         from offset: Offset, to upperBound: Offset, maximumByteCount: Int, passesEmptyBatch: Bool,
         _ access: DiskAccess
     ) throws(LogError) -> LogSlice? {
+        if !access.mayExceedLimit && maximumByteCount < RecordBatchHeader.byteCount { return nil }
         guard offset < upperBound, var index = segments.floorIndex(offset) else { return nil }
         while index < segments.count {
             let segment = segments[index]
             guard segment.baseOffset < upperBound else { return nil }
             let hole = segment.health.faults.isEmpty ? nil : try nextFault(in: segment, from: offset)
-            try segment.beginRead(access)
-            if !access.isBlocking && index == segments.count - 1 {
-                segment.cache.noteEnd(position: commit.pendingPosition, offset: writtenEndOffset, access)
-            }
+            try beginRead(of: segment, at: index, access)
             var end = try endPosition(inSegment: index, upperBound: upperBound, access)
             if let hole { end = min(end, hole.positions.lowerBound) }
             if let start = try locate(offset, in: segment, endPosition: end, access) {
@@ -143,7 +172,7 @@ extension PartitionLog {
     private func slice(
         ofSegment index: Int, from offset: Offset, _ start: LocatedBatch, end: Int64, maximumByteCount: Int,
         _ access: DiskAccess
-    ) throws(LogError) -> LogSlice {
+    ) throws(LogError) -> LogSlice? {
         let segment = segments[index]
         if !segment.wasRead { noteFirstRead(ofSegment: index) }
         let isLoaded = !access.isBlocking && segment.cache.backfill?.contains(start.position) == true
@@ -156,6 +185,7 @@ extension PartitionLog {
             start.position..<min(target + margin, end), loadingUpTo: min(loadEnd + margin, end), access)
         let (position, nextOffset) = try boundary(
             inSegment: index, from: start, notAbove: target, end: end, access)
+        if !access.mayExceedLimit && position - start.position > Int64(maximumByteCount) { return nil }
         if position > target { try segment.requireRecords(start.position..<position, access) }
         if access.verifiesAll || segment.uncheckedBytes.overlaps(start.position..<position),
             let fault = try fault(inSegment: index, from: offset, at: start.position, upTo: position, access)
