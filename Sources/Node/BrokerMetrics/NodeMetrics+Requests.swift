@@ -66,6 +66,10 @@ extension NodeMetrics {
         writer.write(
             "dmq_fetch_sessions", .gauge, "fetch sessions of consumers and followers",
             lanes.reduce(0) { $0 + $1.fetchSessionCount })
+        writer.write(
+            "dmq_fetch_remembered_partitions", .gauge,
+            "partitions remembered for consumers without a fetch session",
+            lanes.reduce(0) { $0 + $1.rememberedPartitionCount })
     }
 
     func writeRequests(_ writer: inout some MetricWriter) {

@@ -97,6 +97,7 @@ struct LaneSample: Sendable {
     let tailByteCount: Int
     let lostRecordCount: Int
     let fetchSessionCount: Int
+    let rememberedPartitionCount: Int
     let groupCount: Int
     let memberCount: Int
     let cpuSeconds: Double
@@ -116,6 +117,7 @@ struct LaneSample: Sendable {
         tailByteCount = lane.logLane.tailByteCount
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
         fetchSessionCount = lane.service(FetchService.self).sessions.count
+        rememberedPartitionCount = lane.service(FetchService.self).remembered.partitionCount
         let groups = lane.service(GroupService.self).shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }

@@ -83,7 +83,7 @@ enum FetchHandler {
             return context.connection.close(because: "the node is starting")
         }
         let replica = replica(request)
-        let session: FetchSession?
+        var session: FetchSession?
         do throws(SessionRefusal) {
             session = try self.session(request, replica, service, context)
         } catch {
@@ -118,12 +118,17 @@ enum FetchHandler {
         {
             FetchService.endIdleFetches(of: replica.nodeID, from: context.broker)
         }
+        var readable = AllowedNames.all
+        if session == nil {
+            readable = options.readable(request.topics.map(\.name), context)
+            if replica == nil, request.partitions.count >= RememberedFetches.smallestPartitionCount {
+                session = service.remembered.session(for: request, readable: readable, context)
+                options.isRemembered = session != nil
+            }
+        }
         let operation = service.operations.popLast() ?? FetchOperation(context.broker)
         operation.begin(context, options, session: session)
-        if session == nil {
-            let readable = options.readable(request.topics.map(\.name), context)
-            forEachPart(of: request, service) { operation.add($0, readable: readable) }
-        }
+        if session == nil { forEachPart(of: request, service) { operation.add($0, readable: readable) } }
         operation.start()
     }
 

@@ -365,6 +365,7 @@ final class FetchOperation: TimerHandler, TicketHolder, WokenFetch, @unchecked S
             let stage: WaitStage = fetch.loadStart == nil ? .records : .load
             broker.core.metrics.noteWait(stage, from: fetch.loadStart ?? start, to: broker.core.lane.now)
         }
+        if fetch.options.isRemembered { fetch.session?.remembered?.takeAnswers(&items) }
         if fetch.yield.byteCount > fetch.options.maximumByteCount { trim() }
         service.responder.respond(
             with: items, to: context, fetch.options, fetch.session, isCurrent: isCurrent)

@@ -40,6 +40,8 @@ struct FetchOptions: Sendable {
     var waitMilliseconds: Int64 = 0
     /// Only what changed is told. False for the first fetch of a session, and without one.
     var isIncremental = false
+    /// The session is that of a `RememberedFetch`, and the caller may read all its topics.
+    var isRemembered = false
 
     var wantsAborted: Bool {
         if case .lastStableOffset = isolation { true } else { false }
@@ -47,7 +49,7 @@ struct FetchOptions: Sendable {
 
     /// The topics that the caller may read. Followers read all, or none.
     func readable(_ topics: @autoclosure () -> [String], _ context: RequestContext) -> AllowedNames {
-        guard context.broker.isAuthorizing else { return .all }
+        guard context.broker.isAuthorizing, !isRemembered else { return .all }
         if replica != nil { return context.allowsOnCluster(.clusterAction) ? .all : .some([]) }
         let isByName = context.version < RequestedTopic.firstVersionWithID
         return context.allowed(.read, .topic, topics().filter { isByName || !$0.isEmpty })

@@ -33,6 +33,7 @@ final class FetchResponder {
         var regions = exchange(&spare.regions, with: [])
         var hints = LeaderHints(context, since: 16)
         for item in items {
+            if options.isRemembered { appendIdle(before: item, to: &response, session, options) }
             let error = item.answer.error
             if error != .none { noteError(of: item, context, isFollower: isFollower) }
             context.span?.noteTopic(item.topicPartition.topic)
@@ -51,6 +52,7 @@ final class FetchResponder {
             }
             response.partitions.append(told)
         }
+        if options.isRemembered { appendIdle(before: nil, to: &response, session, options) }
         session?.lastUsed = core.lane.now
         if isCurrent { session?.noteResponse(items) }
         response.nodeEndpoints = hints.endpoints.map {
@@ -60,6 +62,15 @@ final class FetchResponder {
         response.partitions.clearForReuse()
         regions.clearForReuse()
         spare = (response.partitions, regions)
+    }
+
+    @inline(never)
+    private func appendIdle(
+        before item: FetchItem?, to response: inout FetchedPartitions, _ session: FetchSession?,
+        _ options: FetchOptions
+    ) {
+        session?.remembered?.appendIdle(
+            before: item, to: &response.partitions, wantsAborted: options.wantsAborted)
     }
 
     /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A

@@ -8,6 +8,7 @@ package final class FetchService: LaneService {
 
     let responder = FetchResponder()
     package let sessions: FetchSessions
+    package let remembered: RememberedFetches
     let coldFetches: ColdFetches
     /// Fetches of followers that wait although time is up.
     var idleFetches: [FetchOperation] = []
@@ -29,6 +30,9 @@ package final class FetchService: LaneService {
             slotCount: configuration.fetchSessionSlots, laneCount: configuration.laneCount,
             sharingWith: broker.siblings.first.serviceIfRunning(FetchService.self)?.sessions,
             seed: SystemRandom.seed())
+        remembered = RememberedFetches(
+            broker.core.lane,
+            sharingWith: broker.siblings.first.serviceIfRunning(FetchService.self)?.remembered)
         coldFetches = ColdFetches(broker.core)
         batches = RequestMemory.spares(forLanesOf: broker)
     }
@@ -47,6 +51,8 @@ package final class FetchService: LaneService {
 
     package func metadataChanged(_ delta: MetadataDelta) {
         if delta.changesAccessControl { sessions.forgetReaders() }
+        // Settings and brokers decide which replica a consumer is sent to, and wake no partition.
+        if !delta.configurations.isEmpty || !delta.changedBrokers.isEmpty { remembered.markStale() }
     }
 
     /// An idle fetch would keep its connection open, and the node would wait for that.
@@ -57,6 +63,7 @@ package final class FetchService: LaneService {
 
     package func close() {
         sessions.removeAll()
+        remembered.removeAll()
         coldFetches.removeAll()
         operations = Spares(byteCount: 0)
         for lane in batches.indices { batches[lane] = Spares(byteCount: 0) }

@@ -32,6 +32,8 @@ final class FetchSession {
     /// Of a follower: is not given up for a client.
     let isPrivileged: Bool
     let createdAt: UInt64
+    /// Set if the client fetches without a session, and does not know of this one.
+    let remembered: RememberedFetch?
     var lastUsed: UInt64
     /// The connection on which it began.
     var connection: Connection?
@@ -44,7 +46,8 @@ final class FetchSession {
     private var parts: [FetchSessionKey: FetchSessionPart] = [:]
     private var reader: Reader?
 
-    init(id: Int32, usesTopicIDs: Bool, isPrivileged: Bool, now: UInt64) {
+    init(id: Int32, usesTopicIDs: Bool, isPrivileged: Bool, now: UInt64, remembered: RememberedFetch? = nil) {
+        self.remembered = remembered
         self.id = id
         self.usesTopicIDs = usesTopicIDs
         self.isPrivileged = isPrivileged
@@ -78,17 +81,21 @@ final class FetchSession {
     func forgetReader() { reader = nil }
 
     /// Adds a partition, or replaces what is wanted of it.
-    func set(_ part: FetchPart) {
+    func set(_ part: FetchPart, entryIndex: Int = 0) {
         let key = Self.key(part, usesTopicIDs: usesTopicIDs)
         if let known = parts[key] {
             known.part = part
             activate(known)
         } else {
             let added = FetchSessionPart(part, of: self)
+            added.entryIndex = entryIndex
             parts[key] = added
             active.append(added)
         }
     }
+
+    /// Sets the order in which the partitions get room. No fetch may be under way.
+    func sortActive(by rank: (FetchSessionPart) -> Int) { active.sort { rank($0) < rank($1) } }
 
     func remove(_ keys: [FetchSessionKey]) {
         for key in keys { parts.removeValue(forKey: key)?.leave() }

@@ -17,6 +17,8 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
     var hasChanges = false
     /// The index of its item in the last fetch that has read it.
     var itemIndex = 0
+    /// Identifies it in the `RememberedFetch` of its session, if that has one.
+    var entryIndex = 0
     /// As the client was last told; -2 before it was told anything.
     private var highWatermark = Offset(-2)
     private var logStartOffset = Offset(-2)

@@ -78,6 +78,7 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
         (connection.context as? ConnectionState)?.replicaFeed?.connectionEnded()
+        broker.serviceIfRunning(FetchService.self)?.remembered.connectionClosed(connection)
         if let number = (connection.context as? ConnectionState)?.shareNumber {
             broker.hooks.queues?.connectionClosed(number)
         }
