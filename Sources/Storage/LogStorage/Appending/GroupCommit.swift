@@ -1,5 +1,6 @@
 internal import Base
 internal import RecordFormat
+internal import Synchronization
 internal import SystemIO
 
 /// Group commit for one log. Collects the appends of one event-loop iteration and writes them with one system
@@ -30,6 +31,13 @@ final class GroupCommit: AppendCompletionHandler {
     /// Whether all pending appends may go to the tail instead of the file.
     var mayDeferWrite = false
     var tail = MemoryTail()
+    /// Whether the last write of the tail has found the disk full.
+    var isTailRefused = false {
+        didSet {
+            if isTailRefused == oldValue { return }
+            disk.directory.refusedTailCount.add(isTailRefused ? 1 : -1, ordering: .relaxed)
+        }
+    }
     /// Whether the next write is synced in its segment, even if the journal could take it.
     var skipsJournalOnce = false
     private(set) var pendingByteCount = 0
@@ -307,6 +315,7 @@ final class GroupCommit: AppendCompletionHandler {
 
     private func finishTailWrite(_ error: IOError?, ticketIndex: Int?) {
         endTailWrite(hasSucceeded: error == nil)
+        isTailRefused = error != nil && !tail.isEmpty
         if let error {
             guard error.meansNoRoom else { return fail(error) }
             // The records are acknowledged, so they stay in memory and in the journal until there is room.

@@ -68,6 +68,8 @@ public final class LogDirectory: @unchecked Sendable {
     private let journalCount = Atomic<Int>(0)
     /// The syncs of active segments that appends wait for, of all lanes.
     let appendSyncCount = Atomic<Int>(0)
+    /// The logs of all lanes whose tails the full disk has refused. No checkpoint of the journal can end.
+    let refusedTailCount = Atomic<Int>(0)
     private let onFailure: (@Sendable (LogDirectory, IOError) -> Void)?
 
     /// - Parameters:

@@ -154,6 +154,10 @@ final class LaneJournal {
         advance()
     }
 
+    /// The most brief waits while tails find no room: about a second for the frames of an open journal, and
+    /// 10 ms otherwise. Room may never come, and may need this lane.
+    private var refusedWaitLimit: Int { progress.state == .open ? 5_000 : 50 }
+
     /// Blocks until `isDone` returns true, having frames written meanwhile.
     /// - Throws: if the directory fails, or a full disk keeps the journal from going on.
     func wait(until isDone: () -> Bool) throws(IOError) {
@@ -161,7 +165,14 @@ final class LaneJournal {
         notifyWaiters()
         if progress.state == .removing { shared.retry() }
         tails.retry()
+        var refusedCount = 0
         while !isDone() {
+            if directory.refusedTailCount.load(ordering: .relaxed) == 0 {
+                tails.retry()
+            } else if lane.disk(of: directory).tailWriteCount == 0 {
+                refusedCount += 1
+                if refusedCount > refusedWaitLimit { throw IOError(.write, directory.path, .noSpace) }
+            }
             write()
             let mayGoOn = !shared.isStuck && shared.runner.waitBriefly()
             let isSyncing = lane.queue.pendingCount > 0

@@ -28,7 +28,11 @@ extension GroupCommit {
         dropTail()
     }
 
-    func dropTail() { if tail.removeAll() { segment.tail = nil } }
+    func dropTail() {
+        guard tail.removeAll() else { return }
+        segment.tail = nil
+        isTailRefused = false
+    }
 
     var canQueueTail: Bool { tail.write == nil && journaled?.journal.tails.retryTime == nil }
 
