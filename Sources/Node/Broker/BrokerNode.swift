@@ -83,10 +83,12 @@ public final class BrokerNode: @unchecked Sendable {
             throw .system(error)
         }
         let (workers, monitorPause) = (BlockingWork(name: "dmq-disk"), Pause())
+        let queues = NodeAppendQueues(
+            configuration.appendQueue, laneCount: group.lanes.count, paths: configuration.allDirectoryPaths)
         let platform = NodeAssembly.Platform(
             lanes: group.lanes, fileSystem: fileSystem,
             makeAppendQueue: { lane throws(IOError) in
-                let queue = try Self.makeQueue(for: lane, appendQueue, configuration, logger)
+                let queue = try Self.makeQueue(for: lane, appendQueue, queues, logger)
                 return Self.disturbed(queue, of: lane, fileSystem)
             },
             workers: workers, diskThreads: .on(workers, monitorPause),
@@ -124,17 +126,19 @@ public final class BrokerNode: @unchecked Sendable {
 
     private static func makeQueue(
         for lane: Lane, _ given: (() throws(IOError) -> any AppendQueue)?,
-        _ configuration: BrokerConfiguration, _ logger: Logger
+        _ queues: NodeAppendQueues, _ logger: Logger
     ) throws(IOError) -> any AppendQueue {
         if let given { return try given() }
         // Only the first lane logs what the kernel refuses.
-        return try AppendQueues.make(configuration.appendQueue, log: lane.index == 0 ? logger : .silent)
+        return try queues.make(log: lane.index == 0 ? logger : .silent)
     }
 
     /// Applies the faults that are injected into `fileSystem`, if it has any, to a lane's queue too.
     private static func disturbed(
         _ queue: any AppendQueue, of lane: Lane, _ fileSystem: any FileSystem
     ) -> any AppendQueue {
+        // Its threads wait in the disturbed files, as they would in the kernel.
+        if queue is EpollAppendQueue { return queue }
         guard let disk = (fileSystem as? PosixFileSystem)?.disturbed else { return queue }
         return DisturbedAppendQueue(queue, disk) { [unowned lane] reminder in
             lane.schedule(afterMilliseconds: DisturbedDisk.retryMilliseconds, reminder)

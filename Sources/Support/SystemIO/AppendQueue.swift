@@ -1,5 +1,7 @@
 // The asynchronous half of the disk: writes and syncs that many logs of one lane share.
 
+internal import Base
+
 /// What a completion says about a request.
 public enum AppendEvent: Sendable {
     /// The bytes are in the file (page cache).
@@ -55,6 +57,14 @@ public protocol AppendQueue: AnyObject {
     func sync(
         directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
 
+    /// Whether the owner serves several disks, and so should `perform` its writes instead of making them.
+    var offloadsWrites: Bool { get }
+
+    /// Queues a job for a thread of the disk with `file`. Event `written`. Only if `offloadsWrites`.
+    func perform(
+        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler)
+
     /// Hands everything queued to the kernel; does not wait.
     func submit()
 
@@ -68,4 +78,13 @@ public protocol AppendQueue: AnyObject {
 extension AppendQueue {
     public var completionDescriptor: Int32? { nil }
     public var hasDeliverableEvents: Bool { pendingCount > 0 }
+    public var offloadsWrites: Bool { false }
+
+    /// Traps: the queue has no threads for jobs.
+    public func perform(
+        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        invariantFailed("the append queue \(name) offloads no writes")
+    }
 }

@@ -31,6 +31,9 @@ public final class SubmissionRing {
     public private(set) var outstanding = 0
     /// How the kernel runs completions: `deferred`, `cooperative` or `plain`; for the log.
     public let mode: String
+    /// Lowers the number of the kernel's workers for files, by default four for each core. The first
+    /// submission applies it, because the workers belong to the submitting thread.
+    var workerLimit: Int?
 
     private static let ownCompletionSize: UInt32 = 1 << 3
 
@@ -228,10 +231,18 @@ public final class SubmissionRing {
     // MARK: Submitting and waiting
 
     private func enable() throws(IOError) {
+        defer { if let limit = workerLimit.take() { limitWorkers(to: limit) } }
         if isEnabled { return }
         let number = ring.pointee.ring_fd
         _ = try SystemCall.run(.ring, "io_uring_register") { dmq_enable_ring(number) }
         isEnabled = true
+    }
+
+    private func limitWorkers(to limit: Int) {
+        guard limit < 4 * sysconf(Int32(_SC_NPROCESSORS_ONLN)) else { return }
+        // Zero keeps the limit for sockets. Kernels before 5.15 refuse the call and keep their default.
+        var limits = [UInt32(limit), 0]
+        _ = io_uring_register_iowq_max_workers(ring, &limits)
     }
 
     /// Hands what is prepared to the kernel.

@@ -14,24 +14,39 @@ public enum AppendQueues {
     /// - Returns: a queue for one thread: the first that submits or polls.
     /// - Throws: what the kernel answered, when the choice leaves nothing else to try.
     public static func make(_ choice: AppendQueueChoice, log: Logger) throws(IOError) -> any AppendQueue {
+        try make(choice, log: log, threads: nil, workerLimit: nil)
+    }
+
+    private static func makeEpollQueue(_ threads: DeviceThreads?) throws(IOError) -> EpollAppendQueue {
+        guard let threads else { return try EpollAppendQueue() }
+        return try EpollAppendQueue(threads, offloadsWrites: false)
+    }
+
+    /// The same with threads that other queues share, or with a limit on the workers of the ring.
+    static func make(
+        _ choice: AppendQueueChoice, log: Logger, threads: DeviceThreads?, workerLimit: Int?
+    ) throws(IOError) -> any AppendQueue {
         #if IOUring
-        try make(choice, log: log) { () throws(IOError) in
+        try make(choice, log: log, threads: threads) { () throws(IOError) in
             if let refusal = SubmissionRing.refusal { throw refusal }
-            return try RingAppendQueue()
+            let queue = try RingAppendQueue()
+            queue.ring.workerLimit = workerLimit
+            return queue
         }
         #else
         if choice == .ioUring { throw IOError(.ring, "a build without the trait IOUring", .notSupported) }
-        return try EpollAppendQueue()
+        return try makeEpollQueue(threads)
         #endif
     }
 
     #if IOUring
     /// The same with another way to a ring, so that a test can play a kernel that refuses it.
     static func make(
-        _ choice: AppendQueueChoice, log: Logger, ring: () throws(IOError) -> RingAppendQueue
+        _ choice: AppendQueueChoice, log: Logger, threads: DeviceThreads? = nil,
+        ring: () throws(IOError) -> RingAppendQueue
     ) throws(IOError) -> any AppendQueue {
         if choice == .epoll {
-            let queue = try EpollAppendQueue()
+            let queue = try makeEpollQueue(threads)
             log.log(
                 .debug, "append queue chosen",
                 [LogField("backend", queue.name), LogField("reason", "setting")])
@@ -45,7 +60,7 @@ public enum AppendQueues {
             return queue
         } catch {
             if choice == .ioUring { throw error }
-            let queue = try EpollAppendQueue()
+            let queue = try makeEpollQueue(threads)
             log.log(
                 .warn, "io_uring unavailable, using epoll for appends",
                 [

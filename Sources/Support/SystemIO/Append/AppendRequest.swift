@@ -8,6 +8,8 @@ struct AppendRequest {
     var file: PosixFile?
     /// The caller's array, not a copy: held, with its buffers, until the bytes are written.
     var slices: [BufferSlice] = []
+    /// Runs instead of the write of `slices`.
+    var job: (any DiskJob)?
     var cursor = WriteCursor([])
     /// Where the next byte goes.
     var position: Int64 = 0
@@ -23,6 +25,8 @@ struct AppendRequest {
     var failure: IOError?
     /// The write's last byte has been taken by the kernel.
     var isWritten = false
+    /// The ring has cancelled the write, because the process may have no more threads.
+    var lacksWorker = false
 
     /// Room for the kernel's vectors where the queue asked for it; the place keeps it.
     var vectors: UnsafeMutableBufferPointer<iovec>?
@@ -80,6 +84,7 @@ final class AppendRequestPool {
         places[index].isWriteInFlight = false
         places[index].isSyncInFlight = false
         places[index].isWritten = false
+        places[index].lacksWorker = false
         places[index].generation = (places[index].generation + 1) & Self.generationMask
         free.append(UInt32(index))
     }
@@ -130,7 +135,10 @@ final class AppendRequestPool {
     func writeNow(_ index: Int) {
         guard let file = places[index].file else { return }
         do {
-            try file.write(places[index].slices, at: places[index].position)
+            // A ring may have written a part. That is written again.
+            let slices = places[index].slices
+            let writtenCount = WriteCursor(slices).remaining - places[index].cursor.remaining
+            try file.write(slices, at: places[index].position - Int64(writtenCount))
             places[index].isWritten = true
         } catch {
             places[index].failure = error

@@ -2,10 +2,11 @@ internal import Base
 internal import CLinux
 internal import Glibc
 
-/// The append queue for where the kernel refuses io_uring: the lane writes with pwritev when it submits, a
-/// few threads call fdatasync, and their outcomes come back through an eventfd that epoll waits for.
+/// The append queue on `DeviceThreads`, for several disks and for where the kernel refuses io_uring. Their
+/// outcomes come back through an eventfd. Unless it `offloadsWrites`, the lane writes when it submits.
 public final class EpollAppendQueue: AppendQueue {
     public var name: String { "epoll" }
+    public let offloadsWrites: Bool
     public var pendingCount: Int { requests.count }
     public var completionDescriptor: Int32? { event.descriptor }
     public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty }
@@ -14,28 +15,37 @@ public final class EpollAppendQueue: AppendQueue {
     /// Subscripts of requests that were not begun.
     private var backlog = Backlog<Int>()
     private var ready = Backlog<ReadyEvent>()
-    /// Syncs that a thread has.
-    private var syncsUnderWay = 0
-    private let event: EventDescriptor
+    /// Requests that the threads have.
+    private var runningCount = 0
+    private let outcomes: DeviceThreads.Outcomes
     private let epoll: OwnedDescriptor
-    private let threads: SyncThreads
+    private let threads: DeviceThreads
+    /// The pools used so far, which spares the lock that all lanes share.
+    private var pools: [DeviceThreads.Key: DeviceThreads.Pool] = [:]
     private let clock = SystemClock()
 
+    private var event: EventDescriptor { outcomes.event }
+
+    /// Makes a queue with threads of its own.
     /// - Parameter syncThreads: syncs that go on side by side on each device; each holds a thread.
     /// - Throws: when the process has no descriptors left.
-    public init(syncThreads: Int = 8) throws(IOError) {
-        event = try EventDescriptor()
+    public convenience init(syncThreads: Int = 8, offloadsWrites: Bool = false) throws(IOError) {
+        try self.init(
+            DeviceThreads(syncLimit: syncThreads, writeLimit: syncThreads), offloadsWrites: offloadsWrites)
+    }
+
+    init(_ threads: DeviceThreads, offloadsWrites: Bool) throws(IOError) {
+        outcomes = try DeviceThreads.Outcomes()
         epoll = OwnedDescriptor(
             taking: try SystemCall.run(.epoll, "epoll_create1") { epoll_create1(O_CLOEXEC) })
-        threads = SyncThreads(limit: syncThreads, event: event)
+        self.threads = threads
+        self.offloadsWrites = offloadsWrites
         var interest = epoll_event(events: EPOLLIN.rawValue, data: epoll_data(u64: 0))
         let (number, eventNumber) = (epoll.rawValue, event.descriptor)
         _ = try SystemCall.run(.epoll, "epoll_ctl") {
             epoll_ctl(number, EPOLL_CTL_ADD, eventNumber, &interest)
         }
     }
-
-    deinit { threads.stop() }
 
     public func write(
         _ slices: [BufferSlice], to file: any File, at position: Int64, thenSync: Bool,
@@ -54,37 +64,55 @@ public final class EpollAppendQueue: AppendQueue {
         backlog.append(requests.add(directory, token, handler))
     }
 
+    public func perform(
+        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        let index = requests.add([], file, at: 0, wantsSync: false, token, handler)
+        requests.places[index].job = job
+        backlog.append(index)
+    }
+
     public func submit() {
         while let index = backlog.removeFirst() {
-            if requests.places[index].isWrite {
+            guard let file = requests.places[index].file else { continue }
+            if let job = requests.places[index].job.take() {
+                start(.job(job), index, file)
+            } else if !requests.places[index].isWrite {
+                startSyncIfWanted(index)
+            } else if offloadsWrites {
+                let (slices, position) = (requests.places[index].slices, requests.places[index].position)
+                start(.write(slices, file, position: position), index, file)
+            } else {
                 requests.writeNow(index)
                 ready.append(ReadyEvent(event: .written, index: index))
-                if requests.places[index].failure != nil { continue }
+                startSyncIfWanted(index)
             }
-            if requests.places[index].wantsSync { startSync(index) }
         }
     }
 
-    private func startSync(_ index: Int) {
-        guard let file = requests.places[index].file else { return }
-        let job = SyncThreads.Job(
-            descriptor: file.descriptor, device: file.device, index: index, method: file.syncMethod,
-            disturbed: file.disturbed == nil ? nil : file)
-        do {
-            try threads.add(job)
-            syncsUnderWay += 1
-        } catch {
-            invariantFailed("no thread can be started to sync files: \(error)")
-        }
+    private func startSyncIfWanted(_ index: Int) {
+        guard requests.places[index].wantsSync, requests.places[index].failure == nil,
+            let file = requests.places[index].file
+        else { return }
+        requests.places[index].isSyncInFlight = true
+        start(.sync(file), index, file)
+    }
+
+    private func start(_ work: DeviceThreads.Work, _ index: Int, _ file: PosixFile) {
+        let key = DeviceThreads.Key(device: file.device, isForSyncs: requests.places[index].isSyncInFlight)
+        if pools[key] == nil { pools[key] = threads.pool(key) }
+        runningCount += 1
+        pools[key]?.add(work, index: index, for: outcomes)
     }
 
     @discardableResult
     public func poll(waitNanoseconds: UInt64?) -> Int {
         submit()
         var delivered = deliverReady() + deliverOutcomes()
-        if delivered > 0 || syncsUnderWay == 0 || waitNanoseconds == 0 { return delivered }
+        if delivered > 0 || runningCount == 0 || waitNanoseconds == 0 { return delivered }
         let deadline = waitNanoseconds.map { clock.monotonicNanoseconds().addingSaturated($0) }
-        while delivered == 0 && syncsUnderWay > 0 {
+        while delivered == 0 && runningCount > 0 {
             var left: UInt64?
             if let deadline {
                 let now = clock.monotonicNanoseconds()
@@ -122,16 +150,20 @@ public final class EpollAppendQueue: AppendQueue {
     }
 
     private func deliverOutcomes() -> Int {
-        if syncsUnderWay == 0 { return 0 }
+        if runningCount == 0 { return 0 }
         var count = 0
-        var left = syncsUnderWay
-        while left > 0, let outcome = threads.takeOutcome() {
+        var left = runningCount
+        while left > 0, let (index, failure) = outcomes.takeNext() {
             left -= 1
-            syncsUnderWay -= 1
-            if let error = outcome.error { requests.noteSyncError(error, outcome.index) }
-            requests.deliver(.synced, outcome.index)
+            runningCount -= 1
+            requests.places[index].failure = failure
+            let isSync = requests.places[index].isSyncInFlight
+            if !isSync { startSyncIfWanted(index) }
+            requests.deliver(isSync ? .synced : .written, index)
             count += 1
         }
+        // Requests that began in the loop may have ended without a signal, because the list was not empty.
+        if left == 0, runningCount > 0, !outcomes.isEmpty { event.signal() }
         return count
     }
 }

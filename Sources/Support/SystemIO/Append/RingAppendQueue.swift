@@ -15,6 +15,8 @@ internal import Glibc
 /// A write that comes back short, which also cancels the sync linked to it, is continued with what is left,
 /// linked again. Requests wait in a backlog while as many are under way as the completion queue holds, so it
 /// cannot overflow.
+///
+/// The kernel cancels a request for which it has no worker and cannot start one. The lane then does it itself.
 public final class RingAppendQueue: AppendQueue {
     /// How the bytes of a write get into the page cache.
     public enum WriteMethod: Sendable {
@@ -153,7 +155,7 @@ public final class RingAppendQueue: AppendQueue {
         } else if requests.places[index].cursor.remaining == 0 {
             requests.places[index].isWritten = true
             finishInline(index)
-        } else if writeMethod == .inline || !file.isWritable {
+        } else if writeMethod == .inline || !file.isWritable || requests.places[index].lacksWorker {
             requests.writeNow(index)
             finishInline(index)
         } else {
@@ -325,7 +327,9 @@ public final class RingAppendQueue: AppendQueue {
             requests.places[index].failure = IOError(.write, path, .inputOutput)
         } else {
             let error = Errno(rawValue: -result)
-            if error != .interrupted && error != .wouldBlock {
+            if error == .canceled {
+                requests.places[index].lacksWorker = true
+            } else if error != .interrupted && error != .wouldBlock {
                 requests.places[index].failure = SystemCall.failure(.write, path, error)
             }
         }
@@ -342,11 +346,16 @@ public final class RingAppendQueue: AppendQueue {
                 "a linked sync answered \(result) though its write was not whole")
             return continueOrFail(index)
         }
-        if error == .interrupted || error == .canceled {
+        if error == .interrupted {
             goOn(index)
             return 0
         }
-        if error.rawValue != 0 { requests.noteSyncError(error, index) }
+        if error == .canceled {
+            let failure = requests.places[index].file?.syncForQueue()
+            requests.places[index].failure = failure
+        } else if error.rawValue != 0 {
+            requests.noteSyncError(error, index)
+        }
         requests.deliver(.synced, index)
         return 1
     }

@@ -1,7 +1,7 @@
 internal import Base
 
-/// Holds requests back from another append queue for as long as a `DisturbedDisk` says. The caller's thread
-/// does not wait for them, as with a real disk.
+/// Holds requests back from a ring for as long as a `DisturbedDisk` says, because the kernel's workers cannot
+/// be disturbed. A ring serves only one disk, so this has the same effect as workers that are all taken.
 public final class DisturbedAppendQueue: AppendQueue {
     private let queue: any AppendQueue
     private let disk: DisturbedDisk
