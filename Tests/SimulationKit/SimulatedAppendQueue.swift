@@ -23,6 +23,8 @@ public final class SimulatedAppendQueue: AppendQueue {
     }
 
     public let name = "simulated"
+    /// Set it before the first log is opened.
+    public var offloadsWrites = false
     private let disk: SimulatedDisk
     private let process: Incarnation
     /// Of requests that are submitted from now on.
@@ -87,6 +89,25 @@ public final class SimulatedAppendQueue: AppendQueue {
         }
         nextNumber += 1
         queued.append(Request(nextNumber, .directory(directory), token, handler))
+    }
+
+    public func perform(
+        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        // The job and its event are two steps, so that other requests and crashes can come between them.
+        queueCall(token, handler) { [unowned self] in
+            job.perform()
+            queueCall(token, handler) { handler.appendQueue(completed: .written, token, failure: nil) }
+            submit()
+        }
+    }
+
+    private func queueCall(
+        _ token: CompletionToken, _ handler: any AppendCompletionHandler, _ body: @escaping () -> Void
+    ) {
+        nextNumber += 1
+        queued.append(Request(nextNumber, .call(body), token, handler))
     }
 
     private func makeRequest(

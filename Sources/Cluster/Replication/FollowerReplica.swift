@@ -67,7 +67,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     }
 
     /// Whether a pause of fetches may end: the disk works, and no answer waits for it.
-    var canFetch: Bool { log.directory.failure == nil && fileWaitCount == 0 && !waitsForRepair }
+    var canFetch: Bool {
+        log.directory.failure == nil && fileWaitCount == 0 && !waitsForRepair && !awaitsDisk
+    }
 
     /// Whether the replica fetches nothing until the first attempt to repair its log has ended. It would
     /// otherwise join the in-sync replicas, and might be elected. It does not wait if producers need it.
@@ -78,7 +80,12 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     }
 
     /// Whether all of the log is in its file. Only then may the leader be told where it ends.
-    var isWritten: Bool { log.writtenEndOffset == log.logEndOffset }
+    var isWritten: Bool {
+        log.writtenEndOffset == log.logEndOffset && !(log.offloadsWrites && log.hasUnsyncedTail)
+    }
+
+    /// Whether it takes another thread for `isWritten` to become true.
+    var awaitsDisk: Bool { log.offloadsWrites && !isWritten }
 
     // MARK: What metadata says
 
@@ -129,8 +136,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         fetchState.hasFetchedRecords = false
         guard let stream = stream.take() else { return }
         stream.remove(slot: streamSlot)
-        // The next fetch reports all records as written.
-        if log.syncedEndOffset < log.writtenEndOffset { try? log.writeTail() }
+        // The next fetch reports all records as written. With several disks it waits for the journal instead.
+        if log.syncedEndOffset < log.writtenEndOffset, !log.offloadsWrites { try? log.writeTail() }
         fetcher?.note(self)
     }
 

@@ -35,7 +35,7 @@ extension ReplicaError {
     /// Whether the same may succeed later without a change of this partition.
     var mayPass: Bool {
         switch self {
-        case .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair): true
+        case .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair), .log(_, .diskHangs): true
         default: false
         }
     }

@@ -68,6 +68,8 @@ extension ReplicaFetcher {
                 try replica.append(
                     records, highWatermark: fetched.highWatermark, logStart: fetched.logStartOffset)
                 if records != nil { replica.fetchState.hasFetchedRecords = true }
+                // Holds the next poll back until the records are written.
+                if replica.awaitsDisk { note(replica) }
                 replica.fetchState.failureCount = 0
                 replica.fetchState.hasRefused = false
             case .diverging(let diverging) where diverging == .wholeLog:

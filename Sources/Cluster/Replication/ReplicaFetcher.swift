@@ -34,6 +34,10 @@ final class ReplicaFetcher {
     /// Set while the immediate request asks for records. The next poll would get the same ones, so it waits
     /// for the answer, but only until this time.
     private var pollWaitEnd: Duration?
+    /// Until when the next poll waits for offloaded writes.
+    private var diskWaitEnd: Duration?
+    /// A little more than the longest pause with which the kernel throttles a write.
+    private static let longestDiskWait = Duration.milliseconds(250)
     private static let longestPollWait: Duration = .seconds(1)
 
     /// The leader remembers what a session asks for; its epoch counts the requests.
@@ -173,6 +177,7 @@ final class ReplicaFetcher {
             next = min(next ?? time, time)
         }
         if let time = pollWaitEnd, poll.number == nil { next = min(next ?? time, time) }
+        if let time = diskWaitEnd { next = min(next ?? time, time) }
         if let time = streams.nextTime { next = min(next ?? time, time) }
         for replica in delayed.values where replica.canFetch {
             if let time = replica.fetchState.retryTime { next = min(next ?? time, time) }
@@ -195,6 +200,7 @@ final class ReplicaFetcher {
         }
         if context.hasBalancerCopies { obey(context.throttles.copies, now) { $0.assignment.isBalancerCopy } }
         if pollWaitEnd ?? now <= now { pollWaitEnd = nil }
+        leaveOutUnwritten(now)
         // An offset is told once the records before it are written; the log reports that.
         if poll.isDue(now), pollWaitEnd == nil, !noted.contains(where: { isActive($0) && !$0.isWritten }) {
             if !noted.isEmpty { joinStreams(now, &effects) }
@@ -204,6 +210,21 @@ final class ReplicaFetcher {
         if immediate.isDue(now), poll.number != nil, let request = makeImmediate(now) {
             effects.fetches.append(request)
         }
+    }
+
+    /// Pauses the replicas whose writes hold a poll back for too long, so that those on other disks go on.
+    private func leaveOutUnwritten(_ now: Duration) {
+        guard poll.isDue(now), noted.contains(where: { isActive($0) && $0.awaitsDisk }) else {
+            diskWaitEnd = nil
+            return
+        }
+        guard let end = diskWaitEnd else {
+            diskWaitEnd = now + Self.longestDiskWait
+            return
+        }
+        guard end <= now else { return }
+        diskWaitEnd = nil
+        for replica in noted where isActive(replica) && replica.awaitsDisk { delay(replica, until: now) }
     }
 
     /// Moves partitions from the session to streams. No poll is under way, so no record comes twice.

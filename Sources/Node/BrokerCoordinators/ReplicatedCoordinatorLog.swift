@@ -89,7 +89,8 @@ extension ErrorMapping {
     /// The coordinator's view of an append that failed.
     static func coordinatorError(_ error: ReplicaError) -> CoordinatorLogError {
         switch error {
-        case .notEnoughReplicas, .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair):
+        case .notEnoughReplicas, .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair),
+            .log(_, .diskHangs):
             .unavailable
         case .log(_, .batchTooLarge), .log(_, .appendTooLarge): .tooLarge
         case .log(_, .producer(let error)): .refused(code(error))

@@ -50,6 +50,8 @@ public enum LogError: Error, Sendable {
     case awaitsFileWork(path: String)
     /// The operation has met damage that a repair may remove, so it can be retried (KAFKA_STORAGE_ERROR).
     case awaitsRepair(reason: String)
+    /// The disk does not answer. The operation changed nothing and can be retried (KAFKA_STORAGE_ERROR).
+    case diskHangs(path: String)
 }
 
 extension LogError {
@@ -107,6 +109,7 @@ extension LogError: CustomStringConvertible {
         case .closed(let path): return "the log \(path) is closed"
         case .notInMemory(let read): return "the records are not yet loaded from \(read.directory.path)"
         case .awaitsRepair(let reason): return "the log waits for a repair: \(reason)"
+        case .diskHangs(let path): return "the disk of log directory \(path) does not answer"
         case .awaitsFileWork(let path): return "the log \(path) waits for the disk"
         }
     }

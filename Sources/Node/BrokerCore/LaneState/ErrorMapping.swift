@@ -23,7 +23,8 @@ package enum ErrorMapping {
 
     package static func code(_ error: LogError) -> ErrorCode {
         switch error {
-        case .io, .directoryOffline, .noSpace, .tooManyOpenFiles, .stateFile, .awaitsFileWork, .awaitsRepair:
+        case .io, .directoryOffline, .noSpace, .tooManyOpenFiles, .stateFile, .awaitsFileWork, .awaitsRepair,
+            .diskHangs:
             .kafkaStorageError
         case .offsetOutOfRange: .offsetOutOfRange
         case .batch(let error, _): code(error)

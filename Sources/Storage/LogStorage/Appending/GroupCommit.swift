@@ -18,7 +18,7 @@ internal import SystemIO
 final class GroupCommit: AppendCompletionHandler {
     private(set) var queuedEndOffset: Offset
     private(set) var writtenEndOffset: Offset
-    private var progress: SyncProgress
+    var progress: SyncProgress
     /// The log's connection to the journal; nil if the log always syncs its segments.
     private(set) var journaled: JournaledLog?
 
@@ -38,6 +38,10 @@ final class GroupCommit: AppendCompletionHandler {
             disk.directory.refusedTailCount.add(isTailRefused ? 1 : -1, ordering: .relaxed)
         }
     }
+    /// See GroupCommit+Offloading.swift.
+    var offloaded: OffloadedWrite?
+    var upkeepToken: CompletionToken?
+    var countedByteCount = 0
     /// Whether the next write is synced in its segment, even if the journal could take it.
     var skipsJournalOnce = false
     private(set) var pendingByteCount = 0
@@ -47,6 +51,8 @@ final class GroupCommit: AppendCompletionHandler {
     private var creationSyncs: FileSyncs?
     /// Whether an unsynced append needs a sync that has not been started yet.
     private var wantsSync = false
+    /// The end of the last append that wants a sync. It may be unwritten when an earlier one starts.
+    private var wantedEndOffset = Offset.zero
     /// Whether all appends that wait for the next sync allow that sync to be delayed. Only meaningful while
     /// `wantsSync` is true.
     private(set) var mayDelaySync = false
@@ -73,7 +79,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Counts the syncs in flight for all logs that share this log's thread and log directory.
     let disk: LaneDisk
     private var nextToken: UInt64 = 0
-    private var failure: IOError?
+    private(set) var failure: IOError?
     /// The number of write or sync failures that have lost appends.
     private(set) var failureCount = 0
     /// When the pending appends reach this size, they are written at once instead of at the next `flush`.
@@ -138,7 +144,9 @@ final class GroupCommit: AppendCompletionHandler {
     /// Whether a write or sync has failed. Nothing more is written until `reset` sets the new log end.
     var hasFailed: Bool { failure != nil }
 
-    var isIdle: Bool { pending.isEmpty && tail.write == nil && progress.isIdle }
+    var isIdle: Bool {
+        pending.isEmpty && tail.write == nil && progress.isIdle && offloaded == nil && upkeepToken == nil
+    }
 
     /// Whether it is idle, and no flush is due that would start a sync.
     var isAtRest: Bool { isIdle && !isFlushNoted }
@@ -154,7 +162,7 @@ final class GroupCommit: AppendCompletionHandler {
         _ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false, mayDefer: Bool = false
     ) {
         invariant(endOffset > queuedEndOffset, "an append does not advance the log end offset")
-        mayDeferWrite = durably && mayDefer && (mayDeferWrite || pending.isEmpty)
+        mayDeferWrite = durably && mayDefer && (mayDeferWrite || pending.count == offloaded?.sliceCount ?? 0)
         pending.append(slice)
         pendingByteCount += slice.byteCount
         queuedEndOffset = endOffset
@@ -184,9 +192,10 @@ final class GroupCommit: AppendCompletionHandler {
     private func wantSync(mayDelay: Bool) {
         mayDelaySync = mayDelay && (mayDelaySync || !wantsSync)
         wantsSync = true
+        wantedEndOffset = queuedEndOffset
     }
 
-    private func noteFlush() {
+    func noteFlush() {
         guard !isFlushNoted else { return }
         isFlushNoted = true
         if let log { log.lane.noteDirty(log) }
@@ -194,19 +203,22 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// Writes the pending appends, and starts a sync if one was requested.
     ///
-    /// - Parameter holdsSync: postpones the sync of the active segment.
+    /// - Parameters:
+    ///   - holdsSync: postpones the sync of the active segment.
+    ///   - waits: writes on this thread even if the log offloads its writes.
     /// - Returns: true if a sync was postponed. The caller must then flush again without being notified.
     @discardableResult
-    func flush(holdsSync: Bool = false) -> Bool {
+    func flush(holdsSync: Bool = false, waits: Bool = false) -> Bool {
         isFlushNoted = false
         guard failure == nil, creationSyncs == nil, let queue else { return false }
         do throws(IOError) {
             if let earlyFailure { throw earlyFailure }
-            try writePending()
+            try writePending(waits: waits)
         } catch {
             fail(error)
             return false
         }
+        if disk.offloadsWrites, !waits { startUpkeep() }
         let isHeld = holdsSync && canSync
         if isHeld { isFlushNoted = true } else { syncActiveSegment(queue) }
         if hasUnreportedWrites {
@@ -221,32 +233,59 @@ final class GroupCommit: AppendCompletionHandler {
         wantsSync && !progress.isSyncingActiveSegment && progress.coveredEndOffset < writtenEndOffset
     }
 
-    private func writePending() throws(IOError) {
+    private func writePending(waits: Bool = false) throws(IOError) {
+        if let hasEnded = offloaded?.hasEnded {
+            guard hasEnded || waits else { return countOffloadedBytes() }
+            try finishOffloadedWrite()
+        }
         if pending.isEmpty { return }
         let extent = SegmentExtent(
             segmentBaseOffset: segment.baseOffset, position: pendingPosition, byteCount: pendingByteCount,
             endOffset: queuedEndOffset)
-        // The journal helps only if all earlier records are durable or about to be. Otherwise the segment
-        // needs a sync anyway.
-        let journaled =
-            wantsSync && progress.coveredEndOffset == writtenEndOffset && !skipsJournalOnce ? journaled : nil
-        skipsJournalOnce = false
-        if let journaled, mayDeferWrite, reserveTail(for: extent, journaled) {
-            if stagePending(extent, journaled) { deferPending(extent, journaled) } else { try writeToFile() }
-        } else {
-            try writeToFile()
-            if let journaled, stagePending(extent, journaled) { uncoveredByteCount -= pendingByteCount }
+        var journaled = usableJournal
+        if let taker = journaled, mayDeferWrite, reserveTail(for: extent, taker) {
+            if stage(pending, extent, taker) {
+                deferPending(extent, taker)
+                forgetPending()
+                return noteWritten(extent)
+            }
+            journaled = nil
         }
-        pendingPosition += Int64(pendingByteCount)
-        writtenEndOffset = queuedEndOffset
-        forgetPending()
-        hasUnreportedWrites = true
-    }
-
-    private func writeToFile() throws(IOError) {
+        if offloadsWrites, !waits { return offload(pending, extent) }
         try writeTail()
         try file.write(pending, at: pendingPosition)
-        uncoveredByteCount += pendingByteCount
+        cover(pending, extent, by: journaled)
+        forgetPending()
+        noteWritten(extent)
+    }
+
+    private func finishOffloadedWrite() throws(IOError) {
+        guard let write = takeOffloadedWrite() else { return }
+        if let error = write.job.finish() { throw error }
+        dropTail()
+        cover(Array(pending.prefix(write.sliceCount)), write.extent, by: usableJournal)
+        pending.removeFirst(write.sliceCount)
+        pendingByteCount -= write.extent.byteCount
+        noteWritten(write.extent)
+    }
+
+    /// The journal helps only if all earlier records are durable or about to be. Otherwise the segment needs
+    /// a sync anyway.
+    private var usableJournal: JournaledLog? {
+        wantsSync && progress.coveredEndOffset == writtenEndOffset && !skipsJournalOnce ? journaled : nil
+    }
+
+    /// Offers batches to the journal once the file has them. A replay must not bring back a failed write.
+    private func cover(_ batches: [BufferSlice], _ extent: SegmentExtent, by journaled: JournaledLog?) {
+        if let journaled, stage(batches, extent, journaled) { return }
+        uncoveredByteCount += extent.byteCount
+    }
+
+    private func noteWritten(_ extent: SegmentExtent) {
+        skipsJournalOnce = false
+        pendingPosition += Int64(extent.byteCount)
+        writtenEndOffset = extent.endOffset
+        hasUnreportedWrites = true
     }
 
     private func deferPending(_ extent: SegmentExtent, _ journaled: JournaledLog) {
@@ -256,13 +295,13 @@ final class GroupCommit: AppendCompletionHandler {
         if tail.byteCount >= journal.shared.options.tailByteCount { writeTailInBackground() }
     }
 
-    /// Copies the pending appends into the journal.
+    /// Copies the first pending appends into the journal.
     /// - Returns: whether the journal took them.
-    private func stagePending(_ extent: SegmentExtent, _ journaled: JournaledLog) -> Bool {
+    private func stage(_ batches: [BufferSlice], _ extent: SegmentExtent, _ journaled: JournaledLog) -> Bool {
         let kind: JournalEntry.Kind = progress.isAnchored(at: writtenEndOffset) ? .append : .appendBehindSync
-        guard journaled.stage(pending, extent, kind, mayDelay: mayDelaySync) else { return false }
-        progress.noteStaged(writtenEndOffset..<queuedEndOffset)
-        wantsSync = false
+        guard journaled.stage(batches, extent, kind, mayDelay: mayDelaySync) else { return false }
+        progress.noteStaged(writtenEndOffset..<extent.endOffset)
+        wantsSync = extent.endOffset < wantedEndOffset
         return true
     }
 
@@ -274,7 +313,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Starts one sync for all written appends. If a sync is in flight, the next one starts after it.
     private func syncActiveSegment(_ queue: any AppendQueue) {
         guard wantsSync, !progress.isSyncingActiveSegment else { return }
-        wantsSync = false
+        wantsSync = writtenEndOffset < wantedEndOffset
         guard progress.coveredEndOffset < writtenEndOffset else { return }
         invariant(tail.isEmpty, "a sync would miss the tail")
         journaled?.noteDirectSync(byteCount: uncoveredByteCount)
@@ -286,7 +325,7 @@ final class GroupCommit: AppendCompletionHandler {
         return CompletionToken(rawValue: nextToken)
     }
 
-    private func addTicket(
+    func addTicket(
         _ purpose: SyncProgress.Purpose, endOffset: Offset, files: FileSyncs? = nil
     ) -> CompletionToken {
         let token = newToken()
@@ -304,8 +343,8 @@ final class GroupCommit: AppendCompletionHandler {
         // Ignore the completion of a request that is no longer tracked: it was started before a failure.
         let index = progress.index(of: token.rawValue)
         if event == .written {
-            if tail.write?.token == token { finishTailWrite(error, ticketIndex: index) }
-            return
+            if tail.write?.token == token { return finishTailWrite(error, ticketIndex: index) }
+            return noteJobEnded(token)
         }
         guard let index else { return }
         // A blocking sync of the same file may have got this sync's error.
@@ -313,23 +352,7 @@ final class GroupCommit: AppendCompletionHandler {
         completeSync(at: index)
     }
 
-    private func finishTailWrite(_ error: IOError?, ticketIndex: Int?) {
-        endTailWrite(hasSucceeded: error == nil)
-        isTailRefused = error != nil && !tail.isEmpty
-        if let error {
-            guard error.meansNoRoom else { return fail(error) }
-            // The records are acknowledged, so they stay in memory and in the journal until there is room.
-            _ = disk.directory.writeFailed(error)
-            journaled?.journal.tails.noteFullDisk()
-            guard let ticketIndex else { return }
-            progress.voidTicket(at: ticketIndex)
-            completeSync(at: ticketIndex)
-        } else if ticketIndex == nil {
-            journaled?.resumeWaits()
-        }
-    }
-
-    private func completeSync(at index: Int) {
+    func completeSync(at index: Int) {
         guard let ticket = progress.completeSync(at: index) else { return }
         finishSync(ticket)
         log?.commitAdvanced()
@@ -348,12 +371,13 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// After a write has found the disk full, the syncs and journal entries of earlier appends go on. Any
     /// other error is final.
-    private func fail(_ error: IOError) {
+    func fail(_ error: IOError) {
         guard failure?.meansNoRoom ?? true else { return }
         failure = error
         if !error.meansNoRoom { cancelSyncs() }
         earlyFailure = nil
         forgetPending()
+        if offloaded?.hasEnded == true { awaitLostWrite() }
         queuedEndOffset = writtenEndOffset
         failureCount += 1
         log?.commitFailed(error)
@@ -369,35 +393,10 @@ final class GroupCommit: AppendCompletionHandler {
         creationSyncs = nil
     }
 
-    // MARK: The journal
-
     /// Lets small appends use the journal from now on.
     func join(_ log: JournaledLog) {
         journaled = log
         log.commit = self
-    }
-
-    /// The journal has made its entries of this log durable below `offset`.
-    func noteJournaled(through offset: Offset) {
-        let before = syncedEndOffset
-        progress.noteJournaled(through: offset)
-        if syncedEndOffset > before { log?.commitAdvanced() }
-    }
-
-    /// The journal's staged entries will never be durable.
-    func noteJournalFailure(_ error: IOError) {
-        if progress.awaitsJournal { fail(error) }
-    }
-
-    /// Starts a sync of the active segment that no append waits for.
-    /// - Returns: false if a write or sync is in flight already, or none is needed.
-    func syncInBackground() -> Bool {
-        guard let queue, failure?.meansNoRoom ?? true, progress.tickets.isEmpty,
-            progress.segmentEndOffset < writtenEndOffset, tail.isEmpty || canQueueTail
-        else { return false }
-        let token = addTicket(.journal, endOffset: writtenEndOffset)
-        if tail.isEmpty { queue.sync(file, token, self) } else { queueTail(token, thenSync: true) }
-        return true
     }
 
     // MARK: Rolls, truncations and the end
@@ -418,7 +417,8 @@ final class GroupCommit: AppendCompletionHandler {
             do { try syncs.perform() } catch { fail(error) }
             creationSyncs = nil
         }
-        while failure == nil, !pending.isEmpty { flush() }
+        while failure == nil, !pending.isEmpty { flush(waits: true) }
+        endUpkeep()
         if let failure { throw failure }
         try writeTail()
     }
@@ -459,6 +459,7 @@ final class GroupCommit: AppendCompletionHandler {
         journaled?.noteTruncation(segmentEndOffset: progress.segmentEndOffset)
         // A sync that was requested and not started is still owed to the appends that remain.
         wantsSync = wantsSync && syncedEndOffset < endOffset
+        wantedEndOffset = min(wantedEndOffset, endOffset)
         mayDelaySync = false
         failure = nil
         if wantsSync { noteFlush() }
@@ -467,6 +468,8 @@ final class GroupCommit: AppendCompletionHandler {
     /// Stops all writes, syncs and notifications because the log is no longer used. Completions of requests
     /// in flight are ignored.
     func abandon() {
+        _ = takeOffloadedWrite()
+        forgetUpkeep()
         queue = nil
         log = nil
         dropTail()

@@ -6,6 +6,8 @@ internal import Synchronization
 final class LaneDisk {
     let directory: LogDirectory
     let files: FileCache
+    /// See `AppendQueue.offloadsWrites`.
+    var offloadsWrites = false
     private let timeSource: any TimeSource
     /// A histogram of how long syncs took, including those of rolls.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
@@ -25,6 +27,8 @@ final class LaneDisk {
     }
     /// The writes of tails in flight.
     var tailWriteCount = 0 { didSet { syncs.note(tailWriteCount - oldValue) } }
+    /// The `OffloadedJob`s in flight.
+    var jobCount = 0 { didSet { syncs.note(jobCount - oldValue) } }
     /// Whether the lane has appended in this turn and not flushed yet. It may be blocked in a write.
     var isAppending = false {
         didSet {

@@ -155,6 +155,7 @@ public final class LogLane {
     func disk(of directory: LogDirectory) -> LaneDisk {
         if let known = disks.first(where: { $0.directory === directory }) { return known }
         let made = LaneDisk(directory: directory, timeSource: timeSource)
+        made.offloadsWrites = queue.offloadsWrites
         disks.append(made)
         return made
     }

@@ -52,6 +52,7 @@ extension PartitionLog {
         options: AppendOptions = AppendOptions(), durably: Bool, mayDeferWrite: Bool = false
     ) throws(LogError) -> LogAppendResult {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
+        try checkDiskAnswers()
         try checkChangeable(isAppend: true)
         commit.disk.isAppending = true
         let context = lane.scanContext
@@ -122,6 +123,7 @@ extension PartitionLog {
         durably: Bool, mayDeferWrite: Bool = false
     ) throws(LogError) -> Offset {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
+        try checkDiskAnswers()
         try checkChangeable(isAppend: true)
         commit.disk.isAppending = true
         let summary = try AppendSummary(
@@ -234,6 +236,7 @@ extension PartitionLog {
         }
         active.wasUsed = true
         if !commit.hasFile { try reopenActiveSegment() }
+        if commit.offloadsWrites, active.upkeep == nil { active.upkeep = SegmentUpkeep() }
         guard active.mustAllocate(for: byteCount, configuration) else { return }
         try directory.checkReserve(usesReserve: configuration.usesReserve)
         // The remaining space is for coordinators, whose clients give up sooner than a follower.
@@ -316,6 +319,7 @@ extension PartitionLog {
     }
 
     func roll(now: Timestamp) throws(LogError) {
+        try checkDiskAnswers()
         try directory.writing {
             try commit.drainWrites()
             // A write has just failed, and the log is not yet truncated to remove the lost appends.

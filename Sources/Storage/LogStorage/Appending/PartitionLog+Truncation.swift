@@ -48,6 +48,7 @@ extension PartitionLog {
     public func truncate(
         to offset: Offset, because reason: RemovalReason = .divergence, inBackground: Bool = false
     ) throws(LogError) -> Offset {
+        try checkDiskAnswers()
         finishFileWork()
         try checkChangeable()
         guard offset >= logStartOffset else {
@@ -121,6 +122,7 @@ extension PartitionLog {
     private func startCut(at offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)
     {
         finishFileWork()
+        commit.awaitLostWrite()
         let isRepeated = cutTarget != nil
         truncations.beginCut(at: offset)
         do {
@@ -187,6 +189,7 @@ extension PartitionLog {
     public func truncateFullyAndStart(at offset: Offset, because reason: RemovalReason = .freshCopy)
         throws(LogError)
     {
+        try checkDiskAnswers()
         try checkChangeable()
         try directory.writing {
             try commit.drain()

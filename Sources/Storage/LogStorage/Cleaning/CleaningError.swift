@@ -17,7 +17,7 @@ extension CleaningError {
     /// Whether the error is temporary, so that a later round may succeed without a repair of this log.
     var isPassing: Bool {
         switch self {
-        case .cancelled, .log(.awaitsRepair): true
+        case .cancelled, .log(.awaitsRepair), .log(.diskHangs): true
         case .log(.noSpace), .log(.tooManyOpenFiles), .log(.directoryOffline), .log(.closed): true
         default: false
         }

@@ -61,6 +61,7 @@ public final class DiskActivity: Sendable {
     /// For the work of other threads than lanes.
     private let background: Meter
     private let storedPace = Atomic<UInt8>(0)
+    private let wasOverdue = Atomic(false)
 
     init() {
         let watcher = Watcher()
@@ -75,6 +76,12 @@ public final class DiskActivity: Sendable {
         get { DiskPace(rawValue: storedPace.load(ordering: .relaxed)) ?? .normal }
         set { storedPace.store(newValue.rawValue, ordering: .relaxed) }
     }
+
+    /// `isOverdue` of the last sample.
+    public var isOverdue: Bool { wasOverdue.load(ordering: .relaxed) }
+
+    /// Whether the disk hangs and requests still wait. The verdict alone outlasts the fault by a probation.
+    var isHangingNow: Bool { pace == .hanging && isOverdue }
 
     func makeMeter() -> Meter {
         let meter = Meter(watcher)
@@ -112,6 +119,7 @@ public final class DiskActivity: Sendable {
                 if began != entries[index].sampledCount || ended < began { sample.isActive = true }
                 entries[index].sampledCount = began
             }
+            wasOverdue.store(sample.isOverdue, ordering: .relaxed)
             return sample
         }
     }

@@ -70,6 +70,8 @@ public final class LogDirectory: @unchecked Sendable {
     let appendSyncCount = Atomic<Int>(0)
     /// The logs of all lanes whose tails the full disk has refused. No checkpoint of the journal can end.
     let refusedTailCount = Atomic<Int>(0)
+    /// The bytes of appends that wait for offloaded writes, of all lanes.
+    let offloadedByteCount = Atomic<Int>(0)
     private let onFailure: (@Sendable (LogDirectory, IOError) -> Void)?
 
     /// - Parameters:

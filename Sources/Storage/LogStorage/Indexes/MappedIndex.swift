@@ -115,6 +115,26 @@ struct MappedIndex {
         if heldFile == nil, !isSealed { heldFile = try fileToChange() }
     }
 
+    /// A copy to which another thread may append `count` entries, while this index is only read.
+    /// - Returns: nil if the file has to grow and cannot be opened.
+    func copy(adding count: Int) -> MappedIndex? {
+        guard count > 0, !isSealed else { return nil }
+        var copy = self
+        copy.place = .fixed(path)
+        guard entryCount + count >= mappedEntryCount else { return copy }
+        // Opened now, because the name may belong to another log by the time the thread runs.
+        copy.heldFile = try? fileSystem.open(copy.path, .readWrite)
+        return copy.heldFile == nil ? nil : copy
+    }
+
+    /// Takes over what was appended to the result of `copy`.
+    mutating func adoptEntries(of copy: MappedIndex) {
+        invariant(!isSealed && copy.changeCount >= changeCount, "\(path) has changed beside its copy")
+        (region, mappedEntryCount) = (copy.region, copy.mappedEntryCount)
+        (entryCount, changeCount) = (copy.entryCount, copy.changeCount)
+        (failure, refusal) = (failure ?? copy.failure, copy.refusal)
+    }
+
     mutating func letGoOfFile() { heldFile = nil }
 
     func fileToChange() throws(IOError) -> any File {

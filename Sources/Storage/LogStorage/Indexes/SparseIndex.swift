@@ -37,6 +37,19 @@ public final class SparseIndex<Entry: SparseIndexEntry> {
         self.baseOffset = baseOffset
     }
 
+    /// See `MappedIndex.copy`.
+    func copy(adding count: Int) -> SparseIndex? {
+        guard let copied = core.copy(adding: count) else { return nil }
+        let copy = SparseIndex(copied, baseOffset)
+        copy.newest = newest
+        return copy
+    }
+
+    func adoptEntries(of copy: SparseIndex) {
+        core.adoptEntries(of: copy.core)
+        newest = copy.newest
+    }
+
     /// Creates an empty index for appending, replacing any existing file.
     /// - Parameter maximumByteCount: how large it may grow (`segment.index.bytes`), rounded down to whole
     ///   entries.

@@ -28,7 +28,9 @@ final class LogSegment {
     }
     var openedTimeIndex: TimeIndex? { didSet { mayHaveFullIndex = true } }
     /// False while the indexes are unchanged since they were seen to have room; it spares appends the look.
-    private var mayHaveFullIndex = true
+    var mayHaveFullIndex = true
+    /// Set while other threads preallocate the file and store the index entries.
+    var upkeep: SegmentUpkeep?
     var openedTransactionIndex: TransactionIndex?
     /// Whether the offset index is being rebuilt and still has its temporary name.
     private(set) var hasProvisionalIndex = false
@@ -246,6 +248,8 @@ final class LogSegment {
     ///   crash in between then leaves no offset index, and the indexes are rebuilt again. Under its final
     ///   name, a partly filled index would be mistaken for a complete one.
     func createIndexes(_ configuration: LogConfiguration, isProvisional: Bool = false) throws(IOError) {
+        endUpkeepJob()
+        upkeep = nil
         openedOffsetIndex = nil
         openedTimeIndex = nil
         if isProvisional {
@@ -300,6 +304,11 @@ final class LogSegment {
         let step = min(max(allocatedByteCount, Self.smallestAllocation), max(largest, Self.pageByteCount))
         let generous = min(
             max(allocatedByteCount + step, needed), max(Int64(configuration.segmentByteCount), needed))
+        // Near the reserve the lane allocates, so that an append is refused before it has offsets.
+        if let upkeep, !place.directory.isShortOfSpace {
+            upkeep.wantedByteCount = generous
+            return
+        }
         let file = try self.file()
         do {
             try file.allocate(allocatedByteCount..<generous)
@@ -316,6 +325,8 @@ final class LogSegment {
         }
     }
 
+    func noteAllocated(upTo end: Int64) { allocatedByteCount = max(allocatedByteCount, end) }
+
     /// The smallest preallocation step, low so that small logs use little disk space.
     static let smallestAllocation: Int64 = 64 << 10
     /// The largest preallocation step. At this size, allocating costs less than 1 % of writing.
@@ -331,23 +342,16 @@ final class LogSegment {
         if header.maxTimestamp > (knownLargestTimestamp?.timestamp ?? .none) {
             knownLargestTimestamp = TimestampOffset(timestamp: header.maxTimestamp, offset: header.lastOffset)
         }
-        if byteCountSinceIndexEntry > indexInterval, noteLargestTimestamp(),
-            openedOffsetIndex?.append(header.lastOffset, at: byteCount) == true
-        {
-            byteCountSinceIndexEntry = 0
-        }
+        if byteCountSinceIndexEntry > indexInterval, addIndexEntry(header) { byteCountSinceIndexEntry = 0 }
         byteCountSinceIndexEntry += header.byteCount
         byteCount += Int64(header.byteCount)
     }
 
-    /// Adds the largest timestamp so far to the time index. Call this before adding an offset index entry.
-    /// Recovery and truncation scan only the batches after such an entry, and rely on the time index for the
-    /// largest timestamp before it.
-    /// - Returns: false if the time index has no space for the entry.
-    private func noteLargestTimestamp() -> Bool {
+    private func addIndexEntry(_ header: RecordBatchHeader) -> Bool {
         mayHaveFullIndex = true
-        guard let largest = knownLargestTimestamp else { return true }
-        return openedTimeIndex?.append(largest.timestamp, largest.offset) ?? false
+        let entry = SegmentUpkeep.Entry(
+            offset: header.lastOffset, position: byteCount, largest: knownLargestTimestamp)
+        return upkeep?.add(entry) ?? entry.store(openedOffsetIndex, openedTimeIndex)
     }
 
     /// Whether a segment has to be rolled before `byteCount` bytes, ending at `lastOffset`, can be appended.
@@ -398,6 +402,7 @@ final class LogSegment {
     /// file descriptor is available, nothing has changed and appends can continue.
     func sealIndexes(deferring syncs: FileSyncs? = nil) throws(IOError) {
         try resume()
+        finishUpkeep()
         if syncs == nil { try transactionIndex.sync() }
         try openedOffsetIndex?.holdFile()
         do {
@@ -428,6 +433,7 @@ final class LogSegment {
 
     /// Truncates the file after its last batch, which releases preallocated space.
     func trim() throws(IOError) {
+        endUpkeepJob()
         let file = try self.file()
         guard try file.byteCount() != byteCount else { return }
         try RecordRemoval(.neverAcknowledged, from: place).cut(file, of: baseOffset, at: byteCount)
@@ -440,6 +446,7 @@ final class LogSegment {
         invariant(offset >= baseOffset && position <= byteCount, "\(filePath) is cut outside its batches")
         if isSealed { try openForAppend(configuration: configuration) }
         try resume()
+        finishUpkeep()
         try restartDigests()
         openedOffsetIndex?.truncate(removingFrom: offset)
         openedOffsetIndex?.truncate(removingFromPosition: position)

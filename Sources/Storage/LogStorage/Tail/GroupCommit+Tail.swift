@@ -49,6 +49,22 @@ extension GroupCommit {
         queue.write([bytes], to: file, at: position, thenSync: thenSync, token, self)
     }
 
+    func finishTailWrite(_ error: IOError?, ticketIndex: Int?) {
+        endTailWrite(hasSucceeded: error == nil)
+        isTailRefused = error != nil && !tail.isEmpty
+        if let error {
+            guard error.meansNoRoom else { return fail(error) }
+            // The records are acknowledged, so they stay in memory and in the journal until there is room.
+            _ = disk.directory.writeFailed(error)
+            journaled?.journal.tails.noteFullDisk()
+            guard let ticketIndex else { return }
+            progress.voidTicket(at: ticketIndex)
+            completeSync(at: ticketIndex)
+        } else if ticketIndex == nil {
+            journaled?.resumeWaits()
+        }
+    }
+
     /// The write in flight has completed, or its completion will be ignored.
     func endTailWrite(hasSucceeded: Bool) {
         guard tail.write != nil else { return }
