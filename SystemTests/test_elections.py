@@ -131,7 +131,8 @@ def test_a_silent_broker_does_not_hold_up_an_unclean_election(system, is_automat
     cluster = begin(system, [4, 2, 3], settings)
     cluster.stop(2, 3)
     cluster.throttle(1)
-    cluster.fill(5000)
+    # The first fetch passes any throttle, so the records take several segments.
+    write(cluster, ["events"] * 2)
     cluster.start(2, 3, waits=False)
     eventually(lambda: all(cluster.log(node).count("unfenced by the") == 2 for node in (2, 3)))
     assert state(cluster)["isr"] == [4]
