@@ -61,6 +61,14 @@ struct RequestCostTests {
         }
     #endif
 
+    @Test("the benchmark of idle fetches measures both kinds")
+    func idleFetches() throws {
+        let run = try Programs.run(
+            Programs.built("dmq-bench"), ["broker", "idle-fetches", "--smoke", "--json"])
+        #expect(run.status == 0, "\(run.errors)")
+        #expect(try #require(try run.objects().first?["ratio"] as? Double) > 0)
+    }
+
     @Test("a profile names a function once, and later by its number")
     func profile() {
         let profile = CallProfile(

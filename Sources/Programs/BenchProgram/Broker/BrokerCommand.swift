@@ -9,6 +9,7 @@ enum BrokerCommand {
             ceiling, keyed, backfill, scrub, tiering, mirror
         case batchCost = "batch-cost"
         case smallBatches = "small-batches"
+        case idleFetches = "idle-fetches"
         case bareNode = "bare-node"
         case replicationCost = "replication-cost"
         case replicationLatency = "replication-latency"
@@ -74,6 +75,9 @@ enum BrokerCommand {
                     "--consumers adds a group that reads at the end of the logs, except from the C program.",
                 ]),
             CommandDescription(
+                name: "idle-fetches",
+                summary: "CPU time of a fetch of 1000 idle partitions, with and without a session."),
+            CommandDescription(
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
                 name: "scrub", summary: "CPU time of a scrub, latency beside one, bytes of a repair."),
@@ -117,6 +121,7 @@ enum BrokerCommand {
             else { throw BenchmarkError.baselineFailed("cannot serve in \(options.suite.directory)") }
         case .bareNode: try BareCluster.serveNode(command)
         case .mirror: try MirrorCostCommand(options).run()
+        case .idleFetches: try IdleFetchCommand(options).run()
         case .requests: try RequestCostCommand(options).run()
         case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
             .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,

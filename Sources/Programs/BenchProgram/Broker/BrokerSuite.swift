@@ -38,7 +38,7 @@ struct BrokerSuite {
             return parts.map { part in { part.benchmark(options, $0) } }
         case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
-        case .requests, .mirror, .ceiling, .bareNode: return []
+        case .requests, .idleFetches, .mirror, .ceiling, .bareNode: return []
         }
     }
 

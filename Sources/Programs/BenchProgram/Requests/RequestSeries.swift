@@ -69,9 +69,14 @@ final class RequestSeries {
 
     private func follow(with request: FetchRequest) throws {
         try consumer.send(request, version: Self.fetchVersion)
+        try produceToNext()
+        try receiveOneBatch()
+    }
+
+    /// Appends a batch to one partition, each time to the next.
+    func produceToNext() throws {
         followed = (followed + 1) % batches.count
         try produce(to: followed..<(followed + 1))
-        try receiveOneBatch()
     }
 
     private func produce(to partitions: Range<Int>) throws {
