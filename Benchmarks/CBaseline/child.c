@@ -98,6 +98,19 @@ dmq_child *dmq_child_start(const char *arguments) {
 
 int dmq_child_pid(const dmq_child *child) { return child->pid; }
 
+const char *dmq_child_line(dmq_child *child) {
+    static _Thread_local char text[outputRoom];
+    size_t count = 0;
+    while (count + 1 < sizeof text) {
+        ssize_t more = read(child->output, text + count, 1);
+        if (more < 0 && errno == EINTR) continue;
+        if (more <= 0 || text[count] == '\n') break;
+        count++;
+    }
+    text[count] = 0;
+    return text;
+}
+
 int dmq_child_port(dmq_child *child) {
     char text[outputRoom];
     size_t count = 0;

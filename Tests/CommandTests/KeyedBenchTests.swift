@@ -79,7 +79,7 @@ struct KeyedBenchTests {
     func modelledDisk() throws {
         let figures = try #require(
             smoke(
-                "keyed", "--nodes", "1", "--pace", "rate", "--disk", "cloud", "--lanes", "3", "--consumers",
+                "keyed", "--nodes", "1", "--pace", "rate", "--disk", "model", "--lanes", "3", "--consumers",
                 "1"
             ).first)
         #expect(figures["sync time of the disk"]?["median"] as? Double == 1000)

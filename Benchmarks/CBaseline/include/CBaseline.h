@@ -6,6 +6,7 @@
 // knows what a log is beyond that: no offsets, no indexes, no errors but "it failed" (-1, with errno set).
 #pragma once
 #include "CSmallBatches.h"
+#include "CVolume.h"
 #include <stddef.h>
 #include <stdint.h>
 
@@ -325,6 +326,9 @@ typedef struct dmq_child dmq_child;
 /// - `arguments`: the program's path and its arguments, with line ends between them.
 dmq_child *dmq_child_start(const char *arguments);
 int dmq_child_pid(const dmq_child *child);
+
+/// The next line that it prints, without its end. The text is valid until the thread's next call.
+const char *dmq_child_line(dmq_child *child);
 
 /// The port of the first address at 127.0.0.1 that it prints; -1 when it ends before.
 int dmq_child_port(dmq_child *child);

@@ -22,7 +22,7 @@ enum BenchCommand {
             "More commands, each with its own --help: produce, consume, end-to-end, mixed and topics "
                 + "measure a running cluster; metadata measures the controller, acl authorization, "
                 + "tls encryption, planner the balancer, queue share groups, client the Swift client, "
-                + "and scale a large cluster.",
+                + "and scale a large cluster; volume mounts a limited disk.",
             "The C baseline and dmq run alternately; "
                 + "\"dmq/C\" is the median of the ratios of consecutive runs.",
             "Exit status: 0 success, 1 failure, 2 usage error.",

@@ -32,7 +32,7 @@ internal import CommandLineKit
 
 /// The commands that parse their own command line, and have a `--help` of their own.
 enum BenchTool: String {
-    case produce, consume, mixed, topics, client, acl, tls, metadata, planner, queue, scale
+    case produce, consume, mixed, topics, client, acl, tls, metadata, planner, queue, scale, volume
     case endToEnd = "end-to-end"
 }
 
@@ -45,6 +45,7 @@ func run(_ tool: BenchTool, _ arguments: [String]) async throws -> Int32 {
     case .topics: try await TopicsCommand.run(arguments)
     case .client: try await ClientCommand.run(arguments)
     case .queue: try await QueueCommand.run(arguments)
+    case .volume: try VolumeCommand.run(arguments)
     case .acl: try runTool(AclCommand.description, arguments) { AclCommand($0).run() }
     case .tls: try await TLSCommand.run(arguments)
     case .metadata: try runTool(MetadataCommand.description, arguments) { try MetadataCommand($0).run() }

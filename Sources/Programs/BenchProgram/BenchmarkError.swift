@@ -7,6 +7,8 @@ enum BenchmarkError: Error, CustomStringConvertible {
     case lostAppends(String)
     /// The broker, or what is said about it, cannot be used.
     case broker(String)
+    /// A limited volume could not be set up.
+    case noVolume(String)
 
     /// Some benchmarks failed, as was told.
     case unfinished(Int, of: Int)
@@ -18,6 +20,8 @@ enum BenchmarkError: Error, CustomStringConvertible {
         case .baselineFailed(let what): "the baseline failed: \(what)"
         case .wrongResult(let what): "wrong result: \(what)"
         case .lostAppends(let reason): "appends were lost: \(reason)"
+        case .noVolume(let reason):
+            "no limited volume, which needs root, FUSE, loop devices and mkfs: \(reason)"
         case .unfinished(let count, let all): "\(count) of \(all) benchmarks failed"
         case .broker(let reason), .wrongOptions(let reason): reason
         }

@@ -128,11 +128,16 @@ struct BrokerOptions: Equatable {
             return "--duration must be from 10ms to 1h"
         }
         if let kafka = keyed.kafka {
-            if keyed.volume != nil { return "--kafka needs --disk real" }
+            if keyed.disk != .real { return "--kafka needs --disk real" }
             if !kafka.isComplete { return "--kafka must be a folder with bin/kafka-server-start.sh" }
         }
         // Earlier releases would ignore the model, and run at the speed of memory.
-        if keyed.volume != nil, keyed.baselineServer != nil { return "--baseline-server needs --disk real" }
+        if keyed.disk == .model, keyed.baselineServer != nil {
+            return "--baseline-server contradicts --disk model"
+        }
+        if keyed.fileSystem != nil, !keyed.wantsLimitedVolume {
+            return "--file-system needs --disk cloud or parallel"
+        }
         return keyed.pace == .unlimited && keyed.rate != nil ? "--rate contradicts --pace unlimited" : nil
     }
 

@@ -4,7 +4,7 @@ import SystemIO
 
 /// What a run has asked of the disk.
 struct DiskWork {
-    /// The block device's writes by all processes; nil if the kernel has no counters for it.
+    /// The writes of all processes to the first node's block device; nil if the kernel does not count them.
     var device: (requests: UInt64, flushes: UInt64, bytes: UInt64)?
     /// The writes of the first node's journal; nil if that node has none.
     var journal: (frames: Double, laps: Double)?

@@ -1,4 +1,5 @@
 import Base
+import CBaseline
 import LogStorage
 import SystemIO
 internal import TextFormats
@@ -9,6 +10,8 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
     private let point: KeyedPoint
     /// The latencies of the last run with page-cache durability.
     private var pageCacheLatency: LatencyHistogram?
+    /// Nil unless the model stands in for the disk.
+    private var model: ModelledVolume?
 
     private static let topic = "benchmark"
     private static let producerCount = 4
@@ -56,9 +59,15 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
             ("run", DurationText.format(nanoseconds: options.durationNanoseconds)),
             ("lanes", options.keyed.laneCount.map { "\($0)" } ?? "default"),
             ("consumers", "\(options.keyed.consumerCount)"),
-            ("disk", options.keyed.volume == nil ? "real" : "cloud"),
-        ] + options.settings.map { ("set", $0) }
+            ("disk", options.keyed.disk.rawValue),
+        ] + volumeSettings + options.settings.map { ("set", $0) }
     }
+
+    private var volumeSettings: [(name: String, value: String)] {
+        options.keyed.disk == .real ? [] : [("volume", model == nil ? fileSystem : "model")]
+    }
+
+    private var fileSystem: String { options.keyed.fileSystem ?? "xfs" }
 
     var metrics: [Metric] {
         let groups: [[Metric]] = [
@@ -77,7 +86,7 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
             }
         }
         // The C program has one real disk and a fixed rate.
-        guard point.nodeCount == 1, options.keyed.volume == nil, let rate = point.rate else { return [] }
+        guard point.nodeCount == 1, options.keyed.disk == .real, let rate = point.rate else { return [] }
         return ScatteredAppends(
             fileCount: point.partitionCount, recordByteCount: options.recordByteCount, rate: rate,
             durationNanoseconds: min(options.durationNanoseconds, Self.longestReferenceNanoseconds),
@@ -85,11 +94,36 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
         ).references
     }
 
-    func prepare() throws {}
+    func prepare() throws {
+        if options.keyed.disk == .model { model = .cloud }
+        guard options.keyed.allowsModel else { return }
+        do {
+            _ = try makeVolumes(count: 1)
+        } catch let error as BenchmarkError {
+            dmq_show("dmq-bench: \(error)\ndmq-bench: using --disk model, which only delays syncs\n")
+            model = .cloud
+        }
+    }
+
+    /// Returns none if the run uses the real disk or the model.
+    private func makeVolumes(count: Int) throws -> [LimitedVolume] {
+        guard options.keyed.wantsLimitedVolume, model == nil else { return [] }
+        return try (0..<count).map { _ in
+            try LimitedVolume(profile: options.keyed.disk.rawValue, fileSystem: fileSystem, in: directory)
+        }
+    }
+
+    private func syncNanoseconds() throws -> UInt64 {
+        if let model { return UInt64(model.syncMicroseconds) * 1000 }
+        guard let volume = try makeVolumes(count: 1).first else {
+            return try DiskWork.syncTime(in: directory)
+        }
+        defer { withExtendedLifetime(volume) {} }
+        return try DiskWork.syncTime(in: WorkDirectory(in: volume.path))
+    }
 
     func run() throws -> Sample {
-        let modelled = options.keyed.volume.map { UInt64($0.syncMicroseconds) * 1000 }
-        let syncTime = try modelled ?? DiskWork.syncTime(in: directory)
+        let syncTime = try syncNanoseconds()
         var sample = try measure(options.server, .synced)
         guard let cached = pageCacheLatency else { return sample }
         let added = [50.0, 99].map { percent -> Double in
@@ -126,13 +160,14 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
             options.warmUp = max(options.warmUp, KafkaInstallation.warmUp)
         }
         var directory = directory
-        if let volume = options.keyed.volume {
+        if let model {
             directory = try WorkDirectory(in: "/dev/shm")
-            try directory.write("\(volume)", to: "\(directory.path)/disk")
+            try directory.write("\(model)", to: "\(directory.path)/disk")
             options.settings += ["dmq.disk.fault.file=\(directory.path)/disk", "dmq.io.back.end=epoll"]
         }
         let cluster = try TestedCluster(
-            nodeCount: point.nodeCount, options, directory, named: "keyed", kafka: kafka)
+            nodeCount: point.nodeCount, options, directory, named: "keyed", kafka: kafka,
+            volumes: makeVolumes(count: point.nodeCount))
         do {
             return try measure(cluster, options)
         } catch BenchmarkError.wrongResult(let reason) where kafka != nil {

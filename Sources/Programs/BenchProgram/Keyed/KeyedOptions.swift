@@ -1,5 +1,4 @@
 internal import CommandLineKit
-import SystemIO
 
 /// One load of `dmq-bench broker keyed`.
 struct KeyedPoint: Equatable {
@@ -16,6 +15,15 @@ struct KeyedPoint: Equatable {
 struct KeyedOptions: Equatable {
     enum Pace: String, CaseIterable { case rate, unlimited }
 
+    /// Where the nodes keep their data.
+    enum Disk: String, CaseIterable {
+        case real
+        /// The profiles of a `LimitedVolume`.
+        case cloud, parallel
+        /// A `ModelledVolume`, which needs no privileges.
+        case model
+    }
+
     var nodeCount: Int?
     var partitionCount: Int?
     var pace: Pace?
@@ -24,8 +32,8 @@ struct KeyedOptions: Equatable {
     /// The path of another `dmq`, which replaces page-cache durability as the baseline.
     var baselineServer: String?
     var kafka: KafkaInstallation?
-    /// The disk that each node gets in place of the real one.
-    var volume: ModelledVolume?
+    var disk = Disk.real
+    var fileSystem: String?
     var laneCount: Int?
     var consumerCount = 0
     var isSmoke = false
@@ -44,8 +52,12 @@ struct KeyedOptions: Equatable {
             "lanes", .integer(1...256),
             summary: "keyed, small-batches: lanes of each node [one for each core]"),
         CommandOption(
-            "disk", .choice(["real", "cloud"]), default: "real",
-            summary: "keyed: cloud gives each node a modelled volume (1 ms, 3000 requests/s, 125 MB/s)"),
+            "disk", .choice(Disk.allCases.map(\.rawValue)), default: "real",
+            summary: "keyed: each node gets a limited volume, cloud (3000 requests/s, 125 MB/s) or parallel; "
+                + "without root, cloud falls back to a model that only delays syncs"),
+        CommandOption(
+            "file-system", .choice(VolumeCommand.fileSystems),
+            summary: "keyed: the file system of a limited volume; rules out the model [xfs]"),
         CommandOption(
             "kafka", .text, placeholder: "PATH",
             summary: "keyed, small-batches: also measure this installation of Kafka"),
@@ -58,7 +70,8 @@ struct KeyedOptions: Equatable {
         pace = command.textIfGiven("pace").flatMap(Pace.init)
         baselineServer = command.textIfGiven("baseline-server")
         kafka = command.textIfGiven("kafka").map { KafkaInstallation(path: $0) }
-        volume = command.text("disk") == "cloud" ? .cloud : nil
+        disk = Disk(rawValue: command.text("disk")) ?? .real
+        fileSystem = command.textIfGiven("file-system")
         laneCount = command.integerIfGiven("lanes")
         isSmoke = command.flag("smoke")
         // The defaults of these options are for the other benchmarks.
@@ -67,6 +80,11 @@ struct KeyedOptions: Equatable {
         if command.has("rate") { rate = command.integer("rate") }
         if command.has("batch-bytes") { batchByteCount = Int(command.byteCount("batch-bytes")) }
     }
+
+    var wantsLimitedVolume: Bool { disk == .cloud || disk == .parallel }
+
+    /// Whether the model may replace a limited volume that cannot be set up.
+    var allowsModel: Bool { disk == .cloud && fileSystem == nil && baselineServer == nil }
 
     /// Every combination of nodes, pace and partitions that the options leave.
     var points: [KeyedPoint] {

@@ -20,6 +20,7 @@ final class TestedCluster {
     private var nodes: [Node]
     private let path: String
     private let directory: WorkDirectory
+    private let volumes: [LimitedVolume]
 
     /// For what a cluster does by itself: elections, replicas that catch up.
     var timeoutNanoseconds: UInt64 = 60_000_000_000
@@ -28,10 +29,12 @@ final class TestedCluster {
 
     /// Returns once every node knows all others.
     /// - Parameter name: of a new directory for the files of all nodes.
+    /// - Parameter volumes: one for the data of each node, or none to keep the data in that directory.
     init(
         nodeCount: Int, _ options: BrokerOptions, _ directory: WorkDirectory, named name: String,
-        kafka: KafkaInstallation? = nil
+        kafka: KafkaInstallation? = nil, volumes: [LimitedVolume] = []
     ) throws {
+        self.volumes = volumes
         isKafka = kafka != nil
         let path = try directory.makeDirectory(name)
         self.path = path
@@ -43,7 +46,7 @@ final class TestedCluster {
             if let kafka {
                 let command = try kafka.prepare(
                     node: index, port: port, controllerPorts: free.suffix(nodeCount),
-                    dataPath: Self.dataPath(of: index, in: path), options, directory)
+                    dataPath: Self.dataPath(of: index, in: path, volumes), options, directory)
                 return Node(port: port, command: command)
             }
             let settings =
@@ -52,7 +55,7 @@ final class TestedCluster {
                 + options.settings
             let command = [
                 options.server, "server", "--listen", "127.0.0.1:\(port)", "--data-dir",
-                Self.dataPath(of: index, in: path),
+                Self.dataPath(of: index, in: path, volumes),
             ]
             return Node(port: port, command: command + settings.flatMap { ["--set", $0] })
         }
@@ -89,9 +92,11 @@ final class TestedCluster {
     /// The first node that runs.
     var runningNode: Int { nodes.firstIndex { $0.child != nil } ?? 0 }
 
-    func dataPath(of node: Int) -> String { Self.dataPath(of: node, in: path) }
+    func dataPath(of node: Int) -> String { Self.dataPath(of: node, in: path, volumes) }
 
-    private static func dataPath(of node: Int, in path: String) -> String { "\(path)/\(node + 1)" }
+    private static func dataPath(of node: Int, in path: String, _ volumes: [LimitedVolume]) -> String {
+        "\(volumes.isEmpty ? path : volumes[node].path)/\(node + 1)"
+    }
 
     // MARK: Nodes
 

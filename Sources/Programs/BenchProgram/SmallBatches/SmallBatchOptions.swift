@@ -67,7 +67,7 @@ struct SmallBatchOptions: Equatable {
     /// Why this load cannot run with the other options; nil if it can.
     func fault(with options: BrokerOptions) -> String? {
         let requestCount = producerCount * options.inFlight
-        if options.keyed.volume != nil { return "small-batches needs --disk real" }
+        if options.keyed.disk != .real { return "small-batches needs --disk real" }
         if let fault = options.keyedFault { return fault }
         if options.keyed.pace == .rate, options.keyed.rate == nil { return "--pace rate needs --rate" }
         if partitionCount < nodeCount * batchesPerRequest {

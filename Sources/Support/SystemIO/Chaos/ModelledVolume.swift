@@ -2,6 +2,8 @@ internal import Base
 
 /// The timing of a network volume, for benchmarks whose data are in memory. Requests run side by side, within
 /// limits for requests and bytes. `description` is its text in the file `dmq.disk.fault.file`.
+///
+/// It delays only syncs. Benchmarks use it where they cannot mount a file system over a limited device.
 public struct ModelledVolume: Sendable, Equatable, CustomStringConvertible {
     /// The time of a sync below the limits.
     public let syncMicroseconds: UInt32
