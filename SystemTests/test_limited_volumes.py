@@ -1,0 +1,143 @@
+"""The limited volume, and the benchmarks on it. A busy machine only slows it, so times are lower bounds."""
+
+import json
+import mmap
+import os
+import random
+import shutil
+import signal
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor, wait
+
+import pytest
+
+from harness import ROOT
+from limited_volumes import limited_volume
+from scripts.waiting import eventually
+from volume_costs import table
+
+BURST_SECONDS = 0.1
+KEYED = "broker keyed --smoke --json --nodes 1 --pace rate --duration 1s".split()
+
+
+def write_synced(path, data):
+    with path.open("wb", 0) as file:
+        file.write(data)
+        os.fsync(file.fileno())
+
+
+def scattered_read_seconds(volume, count):
+    """Reads blocks that are no neighbours, all at once."""
+    device = os.open(f"/dev/{volume.device.name}", os.O_RDONLY | os.O_DIRECT)
+    start = time.monotonic()
+    with ThreadPoolExecutor(count) as pool:
+        list(pool.map(lambda at: os.preadv(device, [mmap.mmap(-1, 4096)], at << 20), range(count)))
+    os.close(device)
+    return time.monotonic() - start
+
+
+def identity(device):
+    """None if the device is gone. Another test may get its name at once."""
+    try:
+        return device.stat().st_ino
+    except OSError:
+        return None
+
+
+@pytest.mark.parametrize("file_system", ["xfs", "ext4"])
+def test_reads_return_what_was_written_and_both_are_limited(system, file_system):
+    data = random.Random(1).randbytes(3_000_000)
+    with limited_volume(system, "3000,5,100", file_system) as volume:
+        before = volume.work()
+        write_synced(volume.path / "file", data)
+        writing = volume.work(before)
+        volume.evict("file")
+        before = volume.work()
+        assert (volume.path / "file").read_bytes() == data
+        reading = volume.work(before)
+    assert min(writing.written_bytes, reading.read_bytes) >= len(data)
+    assert min(writing.seconds, reading.seconds) >= 0.6 - BURST_SECONDS
+
+
+def test_requests_are_limited_and_overlap(system):
+    with limited_volume(system, "100,1000,0") as volume:
+        assert scattered_read_seconds(volume, 60) >= 0.6 - BURST_SECONDS
+    with limited_volume(system, "100000,1000,500000") as volume:
+        # One at a time, they would take 30 s.
+        assert 0.5 <= scattered_read_seconds(volume, 60) < 15
+
+
+def test_a_hanging_device_holds_a_sync_until_it_resumes(system):
+    with ThreadPoolExecutor(1) as pool, limited_volume(system) as volume:
+        with volume.hanging():
+            writing = pool.submit(write_synced, volume.path / "file", b"kept")
+            assert not wait([writing], 0.5).done
+        writing.result(60)
+        volume.evict("file")
+        assert (volume.path / "file").read_bytes() == b"kept"
+
+
+@pytest.mark.parametrize("name", ["SIGINT", "SIGKILL"])
+def test_a_signal_removes_a_hanging_volume_with_dirty_pages(system, name):
+    with limited_volume(system) as volume:
+        device = identity(volume.device)
+        (volume.path / "file").write_bytes(bytes(1 << 20))
+        with volume.hanging():
+            os.killpg(volume.process.pid, signal.Signals[name])
+            volume.process.wait(60)
+            eventually(lambda: identity(volume.device) != device)
+
+
+@pytest.mark.parametrize("profile", ["fast", "0,1,1", "1,0,1", "1,1", "1,-1,1", "1,1,1x"])
+def test_a_wrong_profile_is_refused(system, profile):
+    with pytest.raises(RuntimeError, match="a profile is"), limited_volume(system, profile):
+        pass
+
+
+def test_ratios_are_those_of_the_same_round():
+    rounds = [{"a": {"x": own}, "b": {"x": base}} for own, base in [(1, 2), (2, 1), (6, 3)]]
+    assert table(rounds).endswith("| x | 2.00 (1.00..6.00) | 2.00 (1.00..3.00) | 2.00 (0.50..2.00) |")
+
+
+def skip_without_volumes(system):
+    with limited_volume(system):
+        pass
+
+
+def test_the_keyed_benchmark_runs_on_a_volume(system):
+    skip_without_volumes(system)
+    bench = system.dmq.with_name("dmq-bench")
+    finished = system.run(bench, *KEYED, "--disk", "cloud", "--directory", system.folder)
+    assert finished.status == 0
+    result = next(json.loads(line) for line in finished.output.splitlines() if line.startswith("{"))
+    medians = {figure["name"]: figure.get("median") for figure in result["figures"]}
+    assert result["settings"]["volume"] == "xfs"
+    assert medians["sync time of the disk"] >= 650 and medians["written bytes"] >= 1024
+
+
+def test_without_volumes_only_the_cloud_disk_falls_back_to_the_model(system):
+    # Even root finds no mkfs.
+    command = [shutil.which("env"), f"PATH={system.folder}", system.dmq.with_name("dmq-bench"), *KEYED]
+    cloud = system.run(*command, "--directory", system.folder, "--disk", "cloud")
+    assert cloud.status == 0 and "using --disk model" in cloud.output
+    parallel = system.run(*command, "--directory", system.folder, "--disk", "parallel")
+    assert parallel.status == 1 and "no limited volume" in parallel.output
+
+
+@pytest.mark.release
+@pytest.mark.seconds(60)
+def test_every_part_of_the_volume_benchmark_measures_the_device(system):
+    skip_without_volumes(system)
+    options = "--json --repeat 1 --seconds 1 --warm-up 0.1 --profile 3000,40,700 --partitions 4 --producers 1"
+    script = [sys.executable, "-B", ROOT / "SystemTests/volume_costs.py", "--program", system.dmq]
+    finished = system.run(*script, *options.split(), "--rates", 1, "--backlog-rate", 1, "--consumers", 2)
+    assert finished.status == 0
+    lines = [line for line in finished.output.splitlines() if line.startswith("{")]
+    *writes, local, tiered = (json.loads(line)["rounds"][0] for line in lines)
+    assert len(writes) == 3
+    for figures in (side for sides in writes for side in sides.values()):
+        assert 0 < figures["lasting MB/s"] < 45 and figures["bytes written for a byte"] > 0.8
+    for sides in (local, tiered):
+        assert sides["with a backlog"]["backlog, MB/s"] > sides["alone"]["backlog, MB/s"] == 0
+    assert local["with a backlog"]["device, read MB/s"] > 0
