@@ -125,7 +125,10 @@ def _keyed_cloud(measured: Measurements) -> str:
         ]
         for lanes in ("2", "8")
     ]
-    return table(["lanes", *(", ".join(metric) for metric in metrics)], rows, text_columns=0)
+    volume = measured.comparison(f"{load} --lanes 2").settings.get("volume", "model")
+    method = "the model, with syncs of 1 ms" if volume == "model" else f"{volume} over a limited device"
+    header = ["lanes", *(", ".join(metric) for metric in metrics)]
+    return f"Measured on {method}.\n\n{table(header, rows, text_columns=0)}"
 
 
 def _kafka(measured: Measurements) -> str:
