@@ -34,7 +34,9 @@ enum PlantedJournalBug: CaseIterable {
             frame.file = JournalFile(
                 cached, frameFiles: [cached], salt: file.salt,
                 try fileSystem.openDirectory(directory.path), directory)
-        case .replayOverTruncation: Self.misdirectRevocations(in: frame.buffer, end: frame.byteCount)
+        case .replayOverTruncation:
+            frame.awaitEntries()
+            Self.misdirectRevocations(in: frame.buffer, end: frame.byteCount)
         case .hiddenOverlap: frame.numbers.durableSequence = frame.numbers.sequence - 1
         case .earlyReuse: break
         }

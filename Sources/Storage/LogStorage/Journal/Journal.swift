@@ -44,6 +44,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     /// The sequence of the frame that is being filled.
     let nextSequence = Atomic<UInt64>(1)
 
+    /// The frame of the last `release`.
+    private let requestedSequence = Atomic<UInt64>(0)
     private let lock = ContendedLock()
     private let meter: DiskActivity.Meter
     private var state = State.absent { didSet { noteNewsForAll() } }
@@ -166,7 +168,16 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     func stage(
         _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, of log: JournaledLog
     ) -> UInt64? {
-        let entryByteCount = log.headerByteCount + extent.byteCount
+        guard let (place, sequence) = reserve(log.headerByteCount + extent.byteCount, for: log) else {
+            return nil
+        }
+        place.store(kind, of: log, extent, batches)
+        log.member.copying.end()
+        return sequence
+    }
+
+    /// The part of `stage` that needs the lock. The frame is not written until the lane has ended `copying`.
+    private func reserve(_ entryByteCount: Int, for log: JournaledLog) -> (JournalFrame.Place, UInt64)? {
         lock.acquire()
         defer { lock.release() }
         guard state == .open else { return nil }
@@ -181,8 +192,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             space.logCount += 1
         }
         statistics.entryCount += 1
-        frames.filling.add(kind, of: log, extent, batches)
-        return noteEntry(of: log.member)
+        log.member.copying.begin(frames.nextSequence)
+        return (frames.filling.reserve(entryByteCount: entryByteCount), noteEntry(of: log.member))
     }
 
     private func noteEntry(of member: JournalMember) -> UInt64 {
@@ -194,14 +205,20 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     }
 
     /// Has the frame `sequence` written as soon as the disk allows it.
-    func release(_ sequence: UInt64) { change { frames.release(sequence) } }
+    func release(_ sequence: UInt64) {
+        // All lanes ask for the same frame, and only the first needs the lock.
+        if sequence == requestedSequence.load(ordering: .relaxed), directory.failure == nil { return }
+        change { frames.release(sequence) }
+        requestedSequence.store(sequence, ordering: .relaxed)
+    }
 
     /// Has a revocation of the log's entries written.
     /// - Returns: its frame; nil if the entries are retired, or will go with the file.
     func revoke(_ log: JournaledLog) -> UInt64? {
         change {
             guard takesFrames, !frames.isBroken, log.lastSequence >= firstLiveSequence else { return nil }
-            frames.filling.add(.revocation, of: log, SegmentExtent(), [])
+            let place = frames.filling.reserve(entryByteCount: log.headerByteCount)
+            place.store(.revocation, of: log, SegmentExtent(), [])
             frames.release(frames.nextSequence)
             return noteEntry(of: log.member)
         }

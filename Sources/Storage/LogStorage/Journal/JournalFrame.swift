@@ -1,14 +1,18 @@
+internal import Base
 internal import SystemIO
 
 /// One write of a journal: collects entries, and is then written by a thread of the journal.
 final class JournalFrame: DiskJob, @unchecked Sendable {
-    // @unchecked: used under the journal's lock, except by the one thread that performs it.
+    // @unchecked: used under the journal's lock, except by the one thread that performs it. Lanes
+    // fill disjoint places without the lock, and `awaitEntries` waits for them.
 
     /// The size so far, with the header and without padding.
     private(set) var byteCount = JournalFormat.frameHeaderByteCount
     private(set) var entryCount = 0
     /// Buffers of this size or more are aligned as O_DIRECT requires. It doubles when needed.
     private(set) var buffer = IOBuffer(byteCount: IOBuffer.alignedByteCount)
+    /// The parts of the frame that are in earlier, smaller buffers. Lanes may still be filling them.
+    private var outgrown: [BufferSlice] = []
     /// The lanes that wait for it.
     var members: [JournalMember] = []
 
@@ -30,30 +34,50 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
     var isEmpty: Bool { byteCount == JournalFormat.frameHeaderByteCount }
     var paddedByteCount: Int { JournalFormat.padded(byteCount) }
 
-    func add(
-        _ kind: JournalEntry.Kind, of log: JournaledLog, _ extent: SegmentExtent, _ batches: [BufferSlice]
-    ) {
-        reserve(byteCount + log.headerByteCount + extent.byteCount)
-        JournalFormat.storeEntry(kind, of: log, extent, in: buffer, at: byteCount)
-        byteCount += log.headerByteCount
-        entryCount += 1
-        var index = 0
-        while index < batches.count {
-            buffer.copy(batches[index], to: byteCount)
-            byteCount += batches[index].byteCount
-            index += 1
+    /// The room for one entry.
+    struct Place {
+        let buffer: IOBuffer
+        let position: Int
+
+        func store(
+            _ kind: JournalEntry.Kind, of log: JournaledLog, _ extent: SegmentExtent, _ batches: [BufferSlice]
+        ) {
+            JournalFormat.storeEntry(kind, of: log, extent, in: buffer, at: position)
+            var (end, index) = (position + log.headerByteCount, 0)
+            while index < batches.count {
+                buffer.copy(batches[index], to: end)
+                end += batches[index].byteCount
+                index += 1
+            }
+            invariant(
+                end == position + log.headerByteCount + extent.byteCount, "an entry does not fit its place")
         }
     }
 
-    private func reserve(_ needed: Int) {
-        guard needed > buffer.byteCount else { return }
-        let larger = IOBuffer(byteCount: max(2 * buffer.byteCount, JournalFormat.padded(needed)))
-        larger.copy(BufferSlice(buffer, 0..<byteCount), to: 0)
-        buffer = larger
+    func reserve(entryByteCount: Int) -> Place {
+        let position = byteCount
+        byteCount += entryByteCount
+        entryCount += 1
+        if byteCount > buffer.byteCount {
+            outgrown.append(BufferSlice(buffer, (outgrown.last?.range.upperBound ?? 0)..<position))
+            buffer = IOBuffer(byteCount: max(2 * buffer.byteCount, paddedByteCount))
+        }
+        return Place(buffer: buffer, position: position)
+    }
+
+    /// Blocks until `buffer` has all entries. Call it on a sealed frame, without the journal's lock.
+    func awaitEntries() {
+        var index = 0
+        while index < members.count {
+            members[index].copying.wait(whileAt: numbers.sequence)
+            index += 1
+        }
+        while let part = outgrown.popLast() { buffer.copy(part, to: part.range.lowerBound) }
     }
 
     /// Adds header and padding, and writes the frame durably.
     func perform() {
+        awaitEntries()
         guard let file else { return }
         JournalFormat.storeFrameHeader(salt: file.salt, numbers, byteCount: byteCount, in: buffer)
         buffer.copy(BufferSlice(Self.zeros, 0..<paddedByteCount - byteCount), to: byteCount)

@@ -1,4 +1,5 @@
 internal import Synchronization
+internal import SystemIO
 
 /// What a journal knows of one lane.
 final class JournalMember: @unchecked Sendable {
@@ -10,6 +11,9 @@ final class JournalMember: @unchecked Sendable {
     var logsToSync: [JournaledLog] = []
     /// Whether the lane has ended with all its segments synced.
     var hasLeft = false
+
+    /// The frame into which the lane copies an entry, outside the journal's lock.
+    let copying = BusyMark()
 
     private let hasNews = Atomic(false)
     private let needsWakeUp = Atomic(false)
