@@ -6,29 +6,24 @@ internal import Synchronization
 ///
 /// Any thread may take or release a buffer. There are four size classes per power of two, so at most a fifth
 /// of a buffer is wasted. Buffers are not zeroed.
-public final class BufferPool: Sendable {
+public final class BufferPool: @unchecked Sendable {
+    // @unchecked: `free` is used under `lock`, which is never held while a block is made or released.
+
     /// Bytes that buffers may take up at once.
     public let limitByteCount: Int
-    /// Bytes of free memory that are kept for the next buffers.
+    /// Bytes of free memory that are kept while no buffer is in use.
     private let keptLimitByteCount: Int
     private let usedBytes = Atomic<Int>(0)
-    private let state: Locked<FreeMemory>
-
-    private struct FreeMemory: Sendable {
-        /// The free blocks, indexed by size class.
-        var free: [ContiguousArray<MemoryBlock>] = Array(repeating: [], count: classCount)
-        var keptBytes = 0
-        /// For each size class, how many of its first free blocks were not taken since `releaseIdle`.
-        var idleCounts: [Int] = Array(repeating: 0, count: classCount)
-    }
+    private let lock = ContendedLock()
+    private var free = FreeBlocks()
 
     /// - Parameters:
     ///   - limitByteCount: what buffers may take up at once, rounding up to size classes included.
-    ///   - keptByteCount: free memory that is not given back to the system.
+    ///   - keptByteCount: free memory that is not given back to the system. With 0 the pool only counts,
+    ///     and leaves reuse to malloc.
     public init(limitByteCount: Int, keptByteCount: Int = 16 << 20) {
         self.limitByteCount = limitByteCount
         keptLimitByteCount = keptByteCount
-        state = Locked(FreeMemory())
     }
 
     deinit { trim() }
@@ -39,7 +34,7 @@ public final class BufferPool: Sendable {
     // MARK: Size classes
 
     private static let smallestShift = 9
-    private static let classCount = 4 * (40 - smallestShift)
+    static let classCount = 4 * (40 - smallestShift)
 
     /// The class whose buffers hold `byteCount` bytes, and their size.
     static func sizeClass(for byteCount: Int) -> (number: Int, byteCount: Int) {
@@ -53,7 +48,7 @@ public final class BufferPool: Sendable {
         return (number, Self.byteCount(ofClass: number))
     }
 
-    private static func byteCount(ofClass number: Int) -> Int {
+    static func byteCount(ofClass number: Int) -> Int {
         (4 + number % 4) << (smallestShift - 2 + number / 4)
     }
 
@@ -85,53 +80,49 @@ public final class BufferPool: Sendable {
 
     /// One that is counted already.
     private func buffer(_ number: Int, _ classByteCount: Int, _ share: BufferShare? = nil) -> IOBuffer {
-        let (known, keptBytes) = state.withLock { state -> (MemoryBlock?, Int) in
-            guard let block = state.free[number].popLast() else { return (nil, state.keptBytes) }
-            state.keptBytes -= classByteCount
-            state.idleCounts[number] = min(state.idleCounts[number], state.free[number].count)
-            return (block, state.keptBytes)
-        }
-        // Beyond what the pool keeps, blocks may be freed after one use, and malloc reuses those.
         let block =
-            known
-            ?? MemoryBlock(byteCount: classByteCount, mayMap: usedByteCount + keptBytes <= keptLimitByteCount)
+            keptLimitByteCount == 0
+            ? MemoryBlock(byteCount: classByteCount, mayMap: false) : takeBlock(number, classByteCount)
         return IOBuffer(block, byteCount: classByteCount, from: self, share)
     }
 
+    private func takeBlock(_ number: Int, _ byteCount: Int) -> MemoryBlock {
+        if let known = lock.withLock({ free.takeBlock(ofClass: number) }) { return known }
+        if let excess = lock.withLock({ free.remove(above: allowedFreeByteCount) }) { release(excess) }
+        // Large blocks never come from malloc, which would keep them for each thread, outside of any limit.
+        return MemoryBlock(byteCount: byteCount, mayMap: true)
+    }
+
+    /// A busy pool also keeps as much as is in use, within its limit, because its use swings more widely.
+    private var allowedFreeByteCount: Int {
+        let used = usedByteCount
+        return keptLimitByteCount + max(0, min(used, limitByteCount - used))
+    }
+
     func takeBack(_ block: MemoryBlock, _ byteCount: Int) {
-        let number = Self.sizeClass(for: byteCount).number
-        let isKept = state.withLock { state in
-            if state.keptBytes + byteCount > keptLimitByteCount { return false }
-            state.free[number].append(block)
-            state.keptBytes += byteCount
-            return true
-        }
-        if !isKept { block.release(byteCount: byteCount) }
         usedBytes.subtract(byteCount, ordering: .relaxed)
+        if keptLimitByteCount == 0 { return block.release(byteCount: byteCount) }
+        let number = Self.sizeClass(for: byteCount).number
+        lock.acquire()
+        let allowed = allowedFreeByteCount
+        if byteCount <= allowed { free.add(block, ofClass: number) }
+        let excess = free.remove(above: allowed)
+        lock.release()
+        if byteCount > allowed { block.release(byteCount: byteCount) }
+        if let excess { release(excess) }
     }
 
     /// Gives all free memory back to the system.
-    public func trim() { release(onlyIdle: false) }
+    public func trim() { release(lock.withLock { free.remove(onlyIdle: false) }) }
 
     /// Gives back the free memory that was not taken since the last call. Otherwise each size class would
     /// keep what its largest burst needed, and rare sizes would fill the pool over hours.
-    public func releaseIdle() { release(onlyIdle: true) }
+    public func releaseIdle() { release(lock.withLock { free.remove(onlyIdle: true) }) }
 
     /// Bytes of free memory that the pool holds.
-    var keptByteCount: Int { state.withLock { $0.keptBytes } }
+    var keptByteCount: Int { lock.withLock { free.byteCount } }
 
-    private func release(onlyIdle: Bool) {
-        let released = state.withLock { state in
-            var released: [(block: MemoryBlock, byteCount: Int)] = []
-            for number in state.free.indices {
-                let count = onlyIdle ? state.idleCounts[number] : state.free[number].count
-                released += state.free[number].prefix(count).map { ($0, Self.byteCount(ofClass: number)) }
-                state.free[number].removeFirst(count)
-                state.idleCounts[number] = state.free[number].count
-                state.keptBytes -= count * Self.byteCount(ofClass: number)
-            }
-            return released
-        }
+    private func release(_ released: FreeBlocks.Removed) {
         for (block, byteCount) in released { block.release(byteCount: byteCount) }
     }
 }
