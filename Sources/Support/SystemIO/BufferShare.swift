@@ -4,11 +4,16 @@ internal import Synchronization
 /// A part of a pool's memory for one purpose, so that other purposes cannot use it up. It is thread-safe.
 ///
 /// A share gives out buffers until it has reached its limit, so the last one may exceed the limit. Waiters
-/// are served first in, first out, so small requests cannot starve a large one.
+/// are served first in, first out, so small requests cannot starve a large one. While nobody waits, no
+/// lock is taken.
 public final class BufferShare: Sendable {
     public let limitByteCount: Int
     private let pool: BufferPool
     private let state = Locked(State())
+    // A waiter writes `waiterCount` and then reads `usedBytes`, and `takeBack` does the reverse. Both are
+    // sequentially consistent, so at least one of them sees that the waiter can be served.
+    private let usedBytes = Atomic<Int>(0)
+    private let waiterCount = Atomic<Int>(0)
     private let overdrawn = Atomic<Bool>(false)
 
     private struct Waiter: Sendable {
@@ -17,7 +22,6 @@ public final class BufferShare: Sendable {
     }
 
     private struct State: Sendable {
-        var usedByteCount = 0
         /// The keys are ticket numbers. A connection has one at most, which bounds this queue.
         var waiters: [Int: Waiter] = [:]
         var issuedTicket = 0
@@ -33,29 +37,34 @@ public final class BufferShare: Sendable {
         self.limitByteCount = limitByteCount
     }
 
-    public var usedByteCount: Int { state.withLock { $0.usedByteCount } }
-    public var waitingCount: Int { state.withLock { $0.waiters.count } }
-    /// Whether `takeAlways` has exceeded the limit, and the use is still above it. Takes no lock.
-    var isOverdrawn: Bool { overdrawn.load(ordering: .relaxed) }
+    public var usedByteCount: Int { usedBytes.load(ordering: .sequentiallyConsistent) }
+    public var waitingCount: Int { waiterCount.load(ordering: .sequentiallyConsistent) }
+    /// Whether `takeAlways` has exceeded the limit, and the use is still above it.
+    var isOverdrawn: Bool { overdrawn.load(ordering: .relaxed) && usedByteCount > limitByteCount }
 
     /// - Returns: a buffer of at least `byteCount` bytes; nil if the share is used up, or others wait for it.
     public func acquire(byteCount: Int) -> IOBuffer? {
-        let charge = BufferPool.byteCount(toHold: byteCount)
-        let isGranted = state.withLock { state in
-            guard state.usedByteCount < limitByteCount, state.waiters.isEmpty else { return false }
-            state.usedByteCount += charge
-            return true
+        guard waitingCount == 0, charge(BufferPool.byteCount(toHold: byteCount)) else { return nil }
+        return pool.takeAlways(byteCount: byteCount, for: self)
+    }
+
+    /// Counts a buffer, unless the share is used up.
+    private func charge(_ byteCount: Int) -> Bool {
+        var used = usedByteCount
+        while used < limitByteCount {
+            let result = usedBytes.compareExchange(
+                expected: used, desired: used + byteCount, ordering: .sequentiallyConsistent)
+            if result.exchanged { return true }
+            used = result.original
         }
-        return isGranted ? pool.takeAlways(byteCount: byteCount, for: self) : nil
+        return false
     }
 
     /// Returns a buffer even if the share is used up.
     public func takeAlways(byteCount: Int) -> IOBuffer {
         let charge = BufferPool.byteCount(toHold: byteCount)
-        state.withLock { state in
-            state.usedByteCount += charge
-            if state.usedByteCount > limitByteCount { overdrawn.store(true, ordering: .relaxed) }
-        }
+        let used = usedBytes.add(charge, ordering: .sequentiallyConsistent).newValue
+        if used > limitByteCount { overdrawn.store(true, ordering: .relaxed) }
         return pool.takeAlways(byteCount: byteCount, for: self)
     }
 
@@ -70,20 +79,25 @@ public final class BufferShare: Sendable {
             state.issuedTicket += 1
             ticket = state.issuedTicket
             state.waiters[ticket] = waiter
+            waiterCount.store(state.waiters.count, ordering: .sequentiallyConsistent)
         }
         return ticket
     }
 
     /// Leaves the queue. A buffer that is being delivered still arrives.
-    public func cancel(_ ticket: Int) { state.withLock { $0.waiters.removeValue(forKey: ticket) } }
+    public func cancel(_ ticket: Int) { state.withLock { removeWaiter(ticket, from: &$0) } }
+
+    private func removeWaiter(_ ticket: Int, from state: inout State) {
+        state.waiters[ticket] = nil
+        waiterCount.store(state.waiters.count, ordering: .sequentiallyConsistent)
+    }
 
     func takeBack(_ byteCount: Int) {
-        update { state in
-            state.usedByteCount -= byteCount
-            if isOverdrawn && state.usedByteCount <= limitByteCount {
-                overdrawn.store(false, ordering: .relaxed)
-            }
+        let used = usedBytes.subtract(byteCount, ordering: .sequentiallyConsistent).newValue
+        if used <= limitByteCount, overdrawn.load(ordering: .relaxed) {
+            overdrawn.store(false, ordering: .relaxed)
         }
+        if waitingCount > 0 { update { _ in } }
     }
 
     private func update(_ change: (inout State) -> Void) {
@@ -104,10 +118,14 @@ public final class BufferShare: Sendable {
 
     private func takeNextWaiter() -> Waiter? {
         state.withLock { state in
-            while state.usedByteCount < limitByteCount, !state.waiters.isEmpty {
+            while !state.waiters.isEmpty {
+                guard let waiter = state.waiters[state.calledTicket + 1] else {
+                    state.calledTicket += 1
+                    continue
+                }
+                guard charge(waiter.byteCount) else { break }
                 state.calledTicket += 1
-                guard let waiter = state.waiters.removeValue(forKey: state.calledTicket) else { continue }
-                state.usedByteCount += waiter.byteCount
+                removeWaiter(state.calledTicket, from: &state)
                 return waiter
             }
             state.isServing = false
