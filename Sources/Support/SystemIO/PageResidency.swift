@@ -32,18 +32,6 @@ enum PageResidency {
         }
     }
 
-    /// The same for a range of a file, which is mapped for the call only.
-    static func isResident(_ range: Range<Int64>, of descriptor: Int32) -> Bool? {
-        let start = Int(range.lowerBound) & ~(pageByteCount - 1)
-        let byteCount = Int(range.upperBound) - start
-        let mapped = try? SystemCall.map("") {
-            mmap(nil, byteCount, PROT_NONE, MAP_SHARED, descriptor, start)
-        }
-        guard let mapped else { return nil }
-        defer { _ = SystemCall.once { munmap(mapped, byteCount) } }
-        return isResident(mapped, byteCount: byteCount)
-    }
-
     /// Whether a read of the range's first or last byte would wait for the disk. For sandboxes that refuse
     /// mincore. False if the file system does not tell.
     static func wouldWait(forEndsOf range: Range<Int64>, of descriptor: Int32) -> Bool {

@@ -11,6 +11,7 @@ public final class PosixFile: File {
     private let knownDevice = Atomic<UInt64>(0)
     /// The bytes written since the last sync; only counted if the disk is disturbed.
     private let unsyncedByteCount = Atomic(0)
+    private let probeWindows = ProbeWindows()
     public let path: String
     private let owned: OwnedDescriptor
     /// Whether the descriptor may be written. The kernel answers EBADF to a write on a read-only descriptor,
@@ -29,6 +30,8 @@ public final class PosixFile: File {
         owned = descriptor
         self.isWritable = isWritable
     }
+
+    deinit { probeWindows.unmapAll() }
 
     /// The kernel's number for the file, valid for as long as this object lives; for sendfile and for rings.
     public var descriptor: Int32 { owned.rawValue }
@@ -170,7 +173,7 @@ public final class PosixFile: File {
 
     public func isCached(_ range: Range<Int64>) -> Bool {
         if range.isEmpty { return true }
-        return PageResidency.isResident(range, of: descriptor)
+        return probeWindows.isResident(range, of: descriptor)
             ?? !PageResidency.wouldWait(forEndsOf: range, of: descriptor)
     }
 
