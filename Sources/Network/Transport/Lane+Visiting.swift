@@ -23,19 +23,31 @@ extension Lane {
 
     /// Handles each sleeping lane to which this lane has submitted work. The calling thread runs that work
     /// itself if possible (a visit), and otherwise wakes the sleeping lane.
+    /// - Parameter outerDeadline: when visits must end, if this lane is itself being visited.
     /// - Returns: whether any lane was visited. If so, new work may have been submitted to this lane.
     @discardableResult
-    func seeToSleepers() -> Bool {
-        var hasVisited = false
+    func seeToSleepers(until outerDeadline: UInt64? = nil) -> Bool {
+        var (hasVisited, deadline) = (false, outerDeadline)
         while let lane = sleepers.popLast() {
-            if lane.visit() { hasVisited = true }
+            if let deadline, timeSource.monotonicNanoseconds() >= deadline {
+                lane.wakeUp()
+                continue
+            }
+            if deadline == nil, !sleepers.isEmpty {
+                deadline = timeSource.monotonicNanoseconds() + Self.visitingNanoseconds
+            }
+            if lane.visit(until: deadline) { hasVisited = true }
         }
         return hasVisited
     }
 
+    /// After visiting for this long, a lane wakes the remaining ones, which then work in parallel. Otherwise
+    /// one core would do the work of all sleeping lanes in turn. A core wakes in about a sixth of this time.
+    static let visitingNanoseconds: UInt64 = 100_000
+
     /// Runs this sleeping lane's submitted work on the calling thread, if that is possible.
     /// - Returns: whether the work was run. If not, the lane's own thread runs it.
-    private func visit() -> Bool {
+    private func visit(until deadline: UInt64?) -> Bool {
         guard door.tryAcquire() else {
             wakeUp()
             return false
@@ -46,7 +58,7 @@ extension Lane {
             return false
         }
         let hasWorked = takeWorkAsVisitor()
-        if hasWorked { workAsVisitor() }
+        if hasWorked { workAsVisitor(until: deadline) }
         // Set `isAsleep` before checking for new work. A thread that submits work after the check then sees
         // the flag and wakes the lane.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
@@ -73,7 +85,7 @@ extension Lane {
     /// closures it is faster to wake the lane, so that both threads work in parallel.
     private static let visitLimit = 8
 
-    private func workAsVisitor() {
+    private func workAsVisitor(until deadline: UInt64?) {
         let ownThread = owner.load(ordering: .relaxed)
         owner.store(JoinableThread.currentIdentity, ordering: .relaxed)
         isVisited = true
@@ -86,7 +98,7 @@ extension Lane {
             turnEnded()
             sendAll()
             // Repeat if this lane has run the work of other lanes, which may have submitted new work to it.
-        } while seeToSleepers() && roundsLeft > 0 && takeWorkAsVisitor()
+        } while seeToSleepers(until: deadline) && roundsLeft > 0 && takeWorkAsVisitor()
         knownNow = nil
         isVisited = false
         owner.store(ownThread, ordering: .relaxed)
