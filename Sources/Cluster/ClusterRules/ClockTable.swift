@@ -121,6 +121,15 @@ public struct ClockTable: Sendable {
     /// The brokers whose clocks are unknown, until the wait for them ends.
     public var awaited: [Int32] { now - startTime < waitMilliseconds ? unheard : [] }
 
+    /// A summary that gives `time` until the next event; nil while a clock is doubted, awaited or far ahead.
+    public var steadyClocks: SteadyClocks? {
+        let lead = (peers.first?.shown ?? own.shown).subtractingSaturated(own.shown)
+        guard own.trusted == own.shown, allowance == Self.tolerance, awaited.isEmpty,
+            lead <= Self.tolerance - SteadyClocks.driftMilliseconds
+        else { return nil }
+        return SteadyClocks(own: own.shown, earliestPeer: trustedRange?.lowerBound ?? .max)
+    }
+
     /// Takes constant time, because coordinators ask for each request.
     public var time: ClusterTime {
         func ownTime(unlessBehind index: Int) -> Int64 {

@@ -3,11 +3,15 @@ package import ClusterMetadata
 package import ClusterRules
 package import KafkaProtocol
 package import Settings
+internal import Synchronization
 
 /// A node's clocks together with its `ClockTable`. For any thread.
 package final class ClusterClock: TimeSource {
     private let machine: any TimeSource
     private let table: Locked<ClockTable>
+    /// The table's `steadyClocks`, written under its lock. Without them `steadyOwn` matches no wall clock.
+    private let steadyOwn = Atomic<Int64>(.min)
+    private let earliestPeer = Atomic<Int64>(.max)
 
     package init(_ machine: any TimeSource, _ configuration: BrokerConfiguration) {
         self.machine = machine
@@ -20,15 +24,28 @@ package final class ClusterClock: TimeSource {
 
     package func monotonicNanoseconds() -> UInt64 { machine.monotonicNanoseconds() }
     package func wallClockMilliseconds() -> Int64 { machine.wallClockMilliseconds() }
-    package func clusterTime() -> ClusterTime { withTable { $0.time } }
+
+    /// Usually takes no lock, because all lanes ask for each request to a coordinator.
+    package func clusterTime() -> ClusterTime {
+        let steady = SteadyClocks(
+            own: steadyOwn.load(ordering: .acquiring), earliestPeer: earliestPeer.load(ordering: .relaxed))
+        return steady.time(wall: wallClockMilliseconds(), monotonic: monotonicMilliseconds)
+            ?? withTable { $0.time }
+    }
+
+    private var monotonicMilliseconds: Int64 { Int64(monotonicNanoseconds() / 1_000_000) }
 
     package var readings: [ClockReading] { withTable { $0.readings } }
 
     /// Runs `body` with the table at the present moment.
     package func withTable<Value: Sendable>(_ body: (inout ClockTable) -> Value) -> Value {
         table.withLock { table in
-            table.observe(wall: wallClockMilliseconds(), monotonic: Int64(monotonicNanoseconds() / 1_000_000))
-            return body(&table)
+            table.observe(wall: wallClockMilliseconds(), monotonic: monotonicMilliseconds)
+            let value = body(&table)
+            let steady = table.steadyClocks
+            if let steady { earliestPeer.store(steady.earliestPeer, ordering: .relaxed) }
+            steadyOwn.store(steady?.own ?? .min, ordering: .releasing)
+            return value
         }
     }
 
