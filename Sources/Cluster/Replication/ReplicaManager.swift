@@ -263,13 +263,16 @@ public final class ReplicaManager {
     }
 
     private func log(for assignment: PartitionAssignment) throws(ReplicaError) -> PartitionLog {
+        let isPreferredLeader = assignment.replicas.first == context.nodeID
         if let log = logs[assignment.partition] {
             log.updateConfiguration(assignment.settings)
+            logs.noteRole(of: assignment.partition, isPreferredLeader: isPreferredLeader)
             return log
         }
         do {
             return try logs.create(
-                assignment.partition, topicID: assignment.topicID, settings: assignment.settings)
+                assignment.partition, topicID: assignment.topicID, settings: assignment.settings,
+                isPreferredLeader: isPreferredLeader)
         } catch {
             throw .log(assignment.partition, error)
         }

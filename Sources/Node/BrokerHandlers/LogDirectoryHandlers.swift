@@ -178,9 +178,6 @@ enum LogDirectoryHandlers {
         }
     }
 
-    /// For each lane. Requests may name partitions that never come.
-    private static let maximumPreferenceCount = 10_000
-
     /// A replica that the broker does not have yet will be created in the requested directory, so that a
     /// reassignment copies it only once. The response is an error all the same, as in Kafka.
     private static func move(_ wish: Wish, _ broker: BrokerLane) -> ErrorCode {
@@ -188,9 +185,7 @@ enum LogDirectoryHandlers {
         let (error, logs) = (broker.mover.move(wish.partition, to: wish.path), broker.core.logs)
         guard error == .replicaNotAvailable, logs[wish.partition] == nil else { return error }
         if logs.cordonedPaths.contains(wish.path) { return .invalidReplicaAssignment }
-        guard logs.preferredPaths.count < maximumPreferenceCount || logs.preferredPaths[wish.partition] != nil
-        else { return .policyViolation }
-        logs.preferredPaths[wish.partition] = wish.path
+        guard logs.preferDirectory(wish.path, for: wish.partition) else { return .policyViolation }
         return broker.core.knows(wish.partition) ? error : .unknownTopicOrPartition
     }
 

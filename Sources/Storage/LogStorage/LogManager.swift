@@ -30,8 +30,6 @@ public final class LogManager: RecoveryPointKeeper {
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
-    /// The log directories that were requested for logs that do not exist yet (KIP-113).
-    public var preferredPaths: [TopicPartition: String] = [:]
     /// While set, `delete` keeps the files in a `-stray` folder, because no deletion is on record.
     public var keepsDeletedLogs = false
     /// Set by `compact` when a log needs a checkpoint before it can be compacted. The lane should then
@@ -42,8 +40,6 @@ public final class LogManager: RecoveryPointKeeper {
     /// Up to this many logs are closed with syncs of their own. A `SharedSync` also waits for the files of
     /// other programs.
     var ownSyncLimit = 100
-    /// How many of `logs` are in each directory.
-    private var logCounts: [String: Int] = [:]
 
     public init(store: LogStore, lane: LogLane) {
         self.store = store
@@ -111,18 +107,21 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    /// Creates a partition's log in the online log directory that holds the fewest logs of this lane
-    /// (thread). The new files are not synced until the first append (see PendingLogCreation.swift).
+    /// Creates a partition's log in the online log directory that `DirectoryPlanner` chooses. The new files
+    /// are not synced until the first append (see PendingLogCreation.swift).
     ///
     /// If the partition already has a directory with the same topic ID, that directory is reused. A failed
     /// creation or a failed open at startup can leave one.
     public func create(
-        _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration
+        _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration,
+        isPreferredLeader: Bool = false
     ) throws(LogError) -> PartitionLog {
         invariant(logs[partition] == nil, "\(partition) has a log already")
         try deletions.finish(partition)
         let present = store.directory(holding: partition)
-        guard let opened = present ?? directory(forNew: partition) else {
+        defer { if logs[partition] == nil { updatePlanner { $0.remove(partition) } } }
+        guard let opened = present ?? directory(forNew: partition, topicID, isLeader: isPreferredLeader)
+        else {
             throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
         }
         let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
@@ -138,7 +137,9 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    private func directory(forNew partition: TopicPartition) -> OpenedDirectory? {
+    private func directory(forNew partition: TopicPartition, _ id: TopicID?, isLeader: Bool)
+        -> OpenedDirectory?
+    {
         var online = store.partitionDirectories.filter {
             $0.directory.failure == nil && !store.isOccupied(partition, in: $0.directory)
         }
@@ -146,11 +147,27 @@ public final class LogManager: RecoveryPointKeeper {
             let open = online.filter { !cordonedPaths.contains($0.directory.path) }
             if !open.isEmpty { online = open }
         }
-        let path = preferredPaths.removeValue(forKey: partition)
-        if let preferred = online.first(where: { $0.directory.path == path }) { return preferred }
-        if online.count == 1 { return online[0] }
-        func count(_ opened: OpenedDirectory) -> Int { logCounts[opened.directory.path, default: 0] }
-        return online.min { count($0) < count($1) }
+        let paths = online.map(\.directory.path)
+        var chosen = paths.first
+        updatePlanner { chosen = $0.place(partition, of: id, isLeader: isLeader, among: paths) }
+        return online.first { $0.directory.path == chosen }
+    }
+
+    /// Has a log that does not exist yet created in a log directory (KIP-113), by whichever lane.
+    /// - Returns: false if too many logs have a preference.
+    public func preferDirectory(_ path: String, for partition: TopicPartition) -> Bool {
+        var isTaken = true
+        updatePlanner { isTaken = $0.prefer(path, for: partition) }
+        return isTaken
+    }
+
+    /// Counts an existing log as a leader or a follower when directories are chosen for new ones.
+    public func noteRole(of partition: TopicPartition, isPreferredLeader: Bool) {
+        updatePlanner { $0.noteRole(of: partition, isLeader: isPreferredLeader) }
+    }
+
+    private func updatePlanner(_ change: (inout DirectoryPlanner) -> Void) {
+        if store.directories.count > 1 { store.directoryPlanner.withLock { change(&$0) } }
     }
 
     func register(_ log: PartitionLog) {
@@ -161,7 +178,7 @@ public final class LogManager: RecoveryPointKeeper {
         logs[log.partition] = log
         log.manager = self
         classify(log)
-        logCounts[log.directory.path, default: 0] += 1
+        updatePlanner { $0.noteLog(log.partition, of: log.topicID, in: log.directory.path) }
         guard let onSuspicion, log.partition.isRepairable else { return }
         log.place.onSuspicion = { [partition = log.partition] in onSuspicion(partition) }
         if log.firstSuspectOffset != nil || !log.damagedParts.isEmpty { onSuspicion(log.partition) }
@@ -169,7 +186,6 @@ public final class LogManager: RecoveryPointKeeper {
 
     func unregister(_ partition: TopicPartition) {
         guard let log = logs.removeValue(forKey: partition) else { return }
-        logCounts[log.directory.path, default: 0] -= 1
         log.place.onSuspicion = nil
         log.manager = nil
         compactedLogs[partition] = nil
@@ -196,6 +212,7 @@ public final class LogManager: RecoveryPointKeeper {
         guard let log = logs[partition] else { return }
         cancelMove(of: partition)
         unregister(partition)
+        updatePlanner { $0.remove(partition) }
         do { if keepsDeletedLogs { try log.writeTail() } } catch {
             logger.log(
                 .error, "stray may lack its last records",
@@ -423,6 +440,5 @@ public final class LogManager: RecoveryPointKeeper {
         logs.removeAll()
         compactedLogs.removeAll()
         flushedLogs.removeAll()
-        logCounts.removeAll()
     }
 }

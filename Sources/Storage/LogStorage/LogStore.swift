@@ -129,6 +129,8 @@ public final class LogStore: Sendable {
     public let directories: [OpenedDirectory]
     public let clusterID: String
     public let fileBudget: FileBudget
+    /// Counts nothing if there is only one directory to choose from.
+    let directoryPlanner = Locked(DirectoryPlanner())
     let logger: Logger
     let configuration: LogStoreConfiguration
     let timeSource: any TimeSource
