@@ -78,7 +78,7 @@ struct FeedConnectionTests {
         let node = try TestNode(lanes: 2)
         defer { node.stop() }
         try node.client().metadata(["events"])
-        let lane = Int32(node.node.lanes.startPlacement.lane(of: .init(topic: "events", partition: 0)))
+        let lane = Int32(node.node.lanes.first.placement.lane(of: .init(topic: "events", partition: 0)))
         let client = try node.client()
         #expect(try open(stream: 0, lane: 1 - lane, client) == .none)
         var request = BrokerClient.fetch("events", [(0, 0)], session: (0, 0))

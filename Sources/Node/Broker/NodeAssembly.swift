@@ -226,6 +226,7 @@ final class NodeAssembly: @unchecked Sendable {
     }
 
     private func startController(_ ports: [String: UInt16]) throws(ControllerError) -> ControllerHost {
+        // The first lane comes first and applies a change at once, which `LaneAssignments` relies on.
         let feed = MetadataFeed(
             lanes.all.map { lane in { change in lane.perform { $0.applyMetadataChange(change) } } })
         let endpoints = configuration.controllerEndpoints(hostName: Machine.hostName) { ports[$0] }
@@ -332,7 +333,8 @@ final class NodeAssembly: @unchecked Sendable {
         _ recovered: [RecoveredPartition], _ image: MetadataImage, cleaner: LogCleaner?,
         done: @escaping @Sendable () -> Void = {}
     ) {
-        let logs = Dictionary(grouping: recovered) { lanes.startPlacement.lane(of: $0.opening.partition) }
+        lanes.first.assignments?.begin(image, recovered: recovered.map(\.opening.partition))
+        let logs = Dictionary(grouping: recovered) { lanes.first.placement.lane(of: $0.opening.partition) }
         lanes.start { lane, adopted in
             lane.adopt((logs[lane.index] ?? [])[...], then: adopted)
         } then: { [self] in

@@ -1,7 +1,8 @@
 internal import LogStorage
 
 /// The replication streams of one `ReplicaFetcher`, one for each lane of the leader that has some of its
-/// partitions. Brokers with equally many lanes need one.
+/// partitions. Between brokers with equally many lanes, most partitions are on the same lane
+/// or a nearby one.
 final class LeaderStreams {
     /// Whether the leader's last response came from a release with streams.
     var isOffered = false
@@ -13,8 +14,8 @@ final class LeaderStreams {
     /// No stream is opened before this time, because one has closed.
     private var retryTime = Duration.zero
 
-    /// Bounds the connections between brokers with different numbers of lanes. Other partitions are fetched.
-    private static let limit = 8
+    /// Bounds the connections of a lane to one leader. Other partitions are fetched.
+    private static let limit = 16
 
     init(to leader: Int32, _ context: ReplicaContext) {
         self.leader = leader

@@ -18,7 +18,7 @@ final class FeedConnection: TicketHolder, @unchecked Sendable {
     /// By stream ID, with the sequence of the last request.
     private var streams: [Int32: (feed: LaneFeed, sequence: Int64)] = [:]
 
-    /// Twice the most that a follower opens: eight streams for each of 64 lanes.
+    /// The most that a follower opens: 16 streams for each of 64 lanes.
     private static let streamLimit = 1024
 
     init(from followerID: Int32, _ context: RequestContext, ended: @escaping (FeedConnection) -> Void) {

@@ -45,9 +45,9 @@ enum FetchHandler {
         QuorumMemberHandlers.answer(.fetch(whole), context)
     }
 
-    /// Each lane of a follower has a connection of its own, and with as many lanes on both brokers all its
-    /// partitions are on one lane here. The connection moves there before its session begins. Otherwise each
-    /// fetch would pass between the two lanes up to five times.
+    /// Each lane of a follower has a connection of its own, and with as many lanes on both brokers its
+    /// partitions are often on one lane here. The connection then moves there before its session begins.
+    /// Otherwise each fetch would pass between the two lanes up to five times.
     /// - Returns: whether the other lane handles the request.
     private static func movesConnection(
         _ request: FlatFetchRequest, _ frame: BufferSlice, _ context: RequestContext

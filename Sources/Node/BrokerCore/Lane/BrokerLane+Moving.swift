@@ -24,7 +24,7 @@ extension BrokerLane {
 
     private func beginMove(of partition: TopicPartition, to target: Int) {
         guard target != index, outgoing[partition] == nil, outgoing.count < LaneMove.concurrencyLimit,
-            placement.hasRoom(for: partition), mayMove(partition)
+            mayMove(partition)
         else { return }
         outgoing[partition] = LaneMove(to: target, laneCount: placement.laneCount, now: core.lane.now)
         core.logs.beginLeavingLane(partition)
@@ -121,6 +121,7 @@ extension BrokerLane {
         for lane in siblings.all {
             lane.perform { [target = index] lane in
                 lane.placement.move(partition, to: target)
+                lane.assignments?.noteMove(of: partition, to: target)
                 source.perform { $0.noteRerouted(partition) }
             }
         }

@@ -24,6 +24,8 @@ package final class BrokerLane: @unchecked Sendable {
     package unowned let siblings: BrokerLanes
     /// Where this lane sends the work for a partition.
     package var placement: PartitionPlacement
+    /// Chooses the lanes of new replicas. Only the first of several lanes has it.
+    package private(set) lazy var assignments = LaneAssignments(self)
     /// The partitions that are moving to other lanes; see BrokerLane+Moving.swift.
     package var outgoing: [TopicPartition: LaneMove] = [:]
     var incoming = IncomingPartitions()
@@ -94,7 +96,7 @@ package final class BrokerLane: @unchecked Sendable {
         self.core = core
         self.logLane = logLane
         self.siblings = siblings
-        placement = siblings.startPlacement
+        placement = PartitionPlacement(laneCount: siblings.transportLanes.count)
         index = core.lane.index
         controller = shared.controller
         accessPolicy = shared.accessPolicy
@@ -286,6 +288,7 @@ package final class BrokerLane: @unchecked Sendable {
     }
 
     private func follow(_ delta: MetadataDelta) {
+        assignments?.follow(delta)
         let metadata = core.metadata
         let resources = delta.configurations
         if resources.contains(.allBrokers) || resources.contains(.broker(core.nodeID))

@@ -9,8 +9,6 @@ package final class BrokerLanes: @unchecked Sendable {
     package private(set) var all: [BrokerLane] = []
     /// The APIs of the broker itself and of its services.
     package private(set) var apis = APITable(listed: [])
-    /// Where partitions are before any has moved. Each lane keeps its own copy up to date.
-    package let startPlacement: PartitionPlacement
     let transfers = ReplicaTransfers()
     package let transportLanes: [Lane]
     package let topicNumbers = TopicNumbers()
@@ -25,7 +23,6 @@ package final class BrokerLanes: @unchecked Sendable {
     package init(_ lanes: [Lane], resources: [any Sendable] = []) {
         self.resources = resources
         transportLanes = lanes
-        startPlacement = PartitionPlacement(laneCount: lanes.count)
         all.reserveCapacity(lanes.count)
     }
 

@@ -1,39 +1,64 @@
+internal import Base
 package import RecordFormat
 
-/// Which lane a partition belongs to. At the start a hash decides, which puts the partitions of a topic on
-/// one lane after the other. Moves add exceptions.
+/// Which lane a partition belongs to. Each lane has a copy, so a look-up needs no lock.
 ///
-/// An exception outlives its topic: the lane that is deleting a log has to create the next one of that name.
+/// A hash puts the partitions of a topic on one lane after the other. Only the exceptions are stored, which
+/// come from `LanePlanner` and from moves.
 package struct PartitionPlacement: Sendable {
+    /// The partitions of a topic that are not on the lane of their hash.
+    private struct Exceptions {
+        /// By partition number; `noException` for the others. Small, because each lane has them all.
+        var lanes: [Int16] = []
+        var count = 0
+
+        mutating func set(_ lane: Int16, at number: Int) {
+            if number >= lanes.count { lanes += repeatElement(noException, count: number + 1 - lanes.count) }
+            count += (lane == noException ? 0 : 1) - (lanes[number] == noException ? 0 : 1)
+            lanes[number] = lane
+        }
+    }
+
+    private static let noException: Int16 = -1
+
     let laneCount: Int
     /// Counts the changes.
     private(set) var version = 0
-    private var moved: [TopicPartition: Int] = [:]
-    /// One bit for the hash of each moved partition, so that most others need no look-up.
+    private var exceptions: NameDictionary<Exceptions> = [:]
+    /// One bit for the hash of each exception, so that other partitions need no look-up while there are few.
     private var filter: UInt64 = 0
-
-    /// The number of exceptions from which on no further partition moves.
-    private static let exceptionLimit = 1 << 16
 
     init(laneCount: Int) { self.laneCount = laneCount }
 
-    /// Inlined, so that the table is not even retained while no partition has moved.
+    /// Inlined, so that the table is not even retained while there is no exception.
     @inline(__always)
     package func lane(of partition: TopicPartition) -> Int {
         if laneCount == 1 { return 0 }
         let hash = Self.hash(partition)
-        if filter & Self.bit(hash) != 0, let lane = moved[partition] { return lane }
+        if filter & Self.bit(hash) != 0, let lane = exception(for: partition) { return lane }
         return Int(hash % UInt64(laneCount))
     }
 
-    func hasRoom(for partition: TopicPartition) -> Bool {
-        moved.count < Self.exceptionLimit || moved[partition] != nil
+    private func exception(for partition: TopicPartition) -> Int? {
+        let number = Int(partition.partition)
+        guard let lanes = exceptions[partition.topic]?.lanes, lanes.indices.contains(number) else {
+            return nil
+        }
+        return lanes[number] == Self.noException ? nil : Int(lanes[number])
+    }
+
+    /// The lane of a partition without an exception.
+    static func hashedLane(of partition: TopicPartition, laneCount: Int) -> Int {
+        Int(hash(partition) % UInt64(laneCount))
     }
 
     mutating func move(_ partition: TopicPartition, to lane: Int) {
-        let hash = Self.hash(partition)
-        moved[partition] = lane == Int(hash % UInt64(laneCount)) ? nil : lane
-        filter = moved.isEmpty ? 0 : filter | Self.bit(hash)
+        let isHashed = lane == Self.hashedLane(of: partition, laneCount: laneCount)
+        // Taken out, so that the list is changed in place.
+        var own = exceptions.removeValue(forKey: partition.topic) ?? Exceptions()
+        own.set(isHashed ? Self.noException : Int16(lane), at: Int(partition.partition))
+        if own.count > 0 { exceptions[partition.topic] = own }
+        filter = exceptions.isEmpty ? 0 : filter | Self.bit(Self.hash(partition))
         version += 1
     }
 
