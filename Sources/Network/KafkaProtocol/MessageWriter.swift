@@ -58,12 +58,7 @@ public struct MessageWriter: Sendable {
     ///
     /// - Throws: when the version is unknown or cannot carry a field.
     public mutating func write<Body: Message>(_ body: Body, version: Int16) throws(ProtocolError) {
-        message = Body.name
-        self.version = version
-        isFlexible = Body.isFlexible(version)
-        guard Body.versions.contains(version) else {
-            throw failure("", .unsupportedVersion(known: Body.versions))
-        }
+        try begin(Body.self, version: version)
         let (start, spliceCount, spliced) = (end, splices.count, splicedByteCount)
         do {
             try body.encode(to: &self)
@@ -72,6 +67,16 @@ public struct MessageWriter: Sendable {
             splices.removeLast(splices.count - spliceCount)
             splicedByteCount = spliced
             throw error
+        }
+    }
+
+    /// Prepares for the fields of a message.
+    mutating func begin<Body: Message>(_: Body.Type, version: Int16) throws(ProtocolError) {
+        message = Body.name
+        self.version = version
+        isFlexible = Body.isFlexible(version)
+        guard Body.versions.contains(version) else {
+            throw failure("", .unsupportedVersion(known: Body.versions))
         }
     }
 
@@ -163,7 +168,7 @@ public struct MessageWriter: Sendable {
         store(value, at: position)
     }
 
-    private mutating func append(_ bytes: [UInt8]) {
+    mutating func append(_ bytes: [UInt8]) {
         let position = end
         reserve(bytes.count)
         end = position + bytes.count

@@ -78,15 +78,38 @@ enum MetadataHandler {
         }
         // Before version 1 an empty list stood for all topics.
         guard let named = request.topics, context.version > 0 || !named.isEmpty else {
-            let (topics, isAllowed) = (context.core.metadata.topics, context.permission(.describe, .topic))
-            return respond(request, context, partitionCount: topics.partitionCount) { describer in
-                topics.visibleByName.filter { isAllowed($0.name) }.map(describer.describe)
-            }
+            return answerWithAllTopics(request, context)
         }
         let asked = withoutTwins(named)
         let topics = context.core.metadata.topics
         let names = asked.lazy.compactMap { $0.topicID == .none ? $0.name : topics[$0.topicID]?.name }
         answer(asked, request, context, context.allowed(.describe, .topic, names))
+    }
+
+    private static func answerWithAllTopics(_ request: MetadataRequest, _ context: RequestContext) {
+        let (topics, isAllowed) = (context.core.metadata.topics, context.permission(.describe, .topic))
+        let (broker, describer) = (context.broker, TopicDescriber(request, context))
+        guard describer.isSameForAll, broker.hasBegun else {
+            return respond(request, context, partitionCount: topics.partitionCount) { describer in
+                topics.visibleByName.filter { isAllowed($0.name) }.map(describer.describe)
+            }
+        }
+        let (listings, edition, version) = (
+            broker.siblings.topicListings, broker.topicsEdition, context.version
+        )
+        let (head, isFiltered) = (beginResponse(request, context), broker.isAuthorizing)
+        let kept = listings.listing(edition, version: version)
+        let build: @Sendable () -> EncodedMetadataResponse = {
+            let all =
+                kept
+                ?? listings.listing(edition, version: version) {
+                    .init(topics.visibleByName.lazy.map { describer.describe($0) }, version: version)
+                }
+            return EncodedMetadataResponse(head, isFiltered ? all.filter(isAllowed) : all)
+        }
+        let work = kept == nil ? topics.partitionCount : isFiltered ? topics.count : 0
+        if work <= lanePartitionLimit { return context.respond(build()) }
+        context.respond(itemCount: topics.partitionCount, on: worker(context), build)
     }
 
     /// - Parameter allowed: the topics that the caller may describe.
@@ -199,11 +222,15 @@ enum MetadataHandler {
     /// behind large listings.
     private static let lanePartitionLimit = 5_000
 
-    private static func respond(
-        _ request: MetadataRequest, _ context: RequestContext, partitionCount: Int,
-        pausingAtLeast milliseconds: Int64 = 0,
-        _ topics: @escaping @Sendable (TopicDescriber) -> [TopicDescriber.Topic]
-    ) {
+    /// Four lanes share a worker, so that the workers grow with the cores but cannot take all of them.
+    private static func worker(_ context: RequestContext) -> BlockingResource {
+        .topicListings(thread: context.broker.index / 4)
+    }
+
+    /// Returns the response without its topics, and notes that the client gets the leaders.
+    private static func beginResponse(_ request: MetadataRequest, _ context: RequestContext)
+        -> MetadataResponse
+    {
         var response = MetadataResponse(
             brokers: listedBrokers(context).map {
                 MetadataResponse.MetadataResponseBroker(
@@ -213,11 +240,22 @@ enum MetadataHandler {
         if request.includeClusterAuthorizedOperations && (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = context.authorizedClusterOperations
         }
+        if !context.core.peerView.isCutOff {
+            (context.connection.context as? ConnectionState)?.lacksLeadersSince = nil
+        }
+        return response
+    }
+
+    private static func respond(
+        _ request: MetadataRequest, _ context: RequestContext, partitionCount: Int,
+        pausingAtLeast milliseconds: Int64 = 0,
+        _ topics: @escaping @Sendable (TopicDescriber) -> [TopicDescriber.Topic]
+    ) {
+        var response = beginResponse(request, context)
         let describer = TopicDescriber(request, context)
         let isCutOff = context.core.peerView.isCutOff
-        if !isCutOff { (context.connection.context as? ConnectionState)?.lacksLeadersSince = nil }
         if partitionCount > lanePartitionLimit, !isCutOff, milliseconds == 0 {
-            return context.respond(itemCount: partitionCount) { [head = response] in
+            return context.respond(itemCount: partitionCount, on: worker(context)) { [head = response] in
                 var response = head
                 response.topics = topics(describer)
                 return response

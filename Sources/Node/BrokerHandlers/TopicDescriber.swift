@@ -25,6 +25,9 @@ struct TopicDescriber: Sendable {
         operations = request.includeTopicAuthorizedOperations ? context.authorizedOperations(on: .topic) : nil
     }
 
+    /// Whether a topic's description depends only on the metadata and the version of the request.
+    var isSameForAll: Bool { !namesIncomplete && operations == nil && !peerView.isCutOff }
+
     func describe(
         _ asked: MetadataRequest.MetadataRequestTopic, _ allowed: AllowedNames,
         _ errors: NameDictionary<ErrorCode>

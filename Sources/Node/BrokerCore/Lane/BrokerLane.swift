@@ -68,6 +68,7 @@ package final class BrokerLane: @unchecked Sendable {
     package weak var maintenance: LaneMaintenance?
     /// The lane has its logs and follows the metadata.
     package private(set) var hasBegun = false
+    package private(set) var topicsEdition = TopicListings.Edition()
     /// Fetches to read again once the turn has written its appends.
     private var wokenFetches = Backlog<any WokenFetch>()
 
@@ -291,6 +292,7 @@ package final class BrokerLane: @unchecked Sendable {
         assignments?.follow(delta)
         let metadata = core.metadata
         let resources = delta.configurations
+        topicsEdition.noteChange(delta)
         if resources.contains(.allBrokers) || resources.contains(.broker(core.nodeID))
             || core.compareWithBrokers(after: delta)
         {

@@ -13,6 +13,7 @@ package final class BrokerLanes: @unchecked Sendable {
     package let transportLanes: [Lane]
     package let topicNumbers = TopicNumbers()
     package let rackNumbers = RackNumbers()
+    package let topicListings = TopicListings()
     /// What services have opened for the whole node.
     package let resources: [any Sendable]
     /// The ACLs on this node's disk, until it serves. They decide which users may ask why it waits.

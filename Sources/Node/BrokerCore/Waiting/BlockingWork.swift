@@ -41,5 +41,7 @@ package enum BlockingResource: Hashable, Sendable {
     case costlyRecordChecks(thread: Int)
     /// The processor, for large responses and sums over snapshots.
     case listings
+    /// The processor, for large Metadata responses, which all clients may ask for at the same time.
+    case topicListings(thread: Int)
     case certificates
 }

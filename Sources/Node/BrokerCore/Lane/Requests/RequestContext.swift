@@ -131,13 +131,13 @@ package final class RequestContext: @unchecked Sendable {
     ///   - itemCount: about how many entries `build` looks at.
     ///   - build: must read only immutable snapshots, and nothing of the lane.
     package func respond<Body: ThrottledResponse & CodedResponse & SendableMetatype>(
-        itemCount: Int, _ build: @escaping @Sendable () -> Body
+        itemCount: Int, on worker: BlockingResource = .listings, _ build: @escaping @Sendable () -> Body
     ) {
         guard itemCount > SlicedWork.sliceBudget, envelope == nil else { return respond(build()) }
         let pause = broker.quotas.isActive ? pauseForQuota() : 0
         let job = ResponseJob(header, pauseMilliseconds: pause, core.lane.timeSource)
         ticket.hold(job, byteCount: itemCount * ResponseJob.itemByteCount)
-        broker.awaitWorker(.listings, { job.run(build) }) { [self] outcome in
+        broker.awaitWorker(worker, { job.run(build) }) { [self] outcome in
             guard let outcome else { return }
             broker.quotas.count(nanoseconds: outcome.nanoseconds, for: caller, now: core.lane.now)
             if let error = outcome.failure { return broker.encoder.fail(self, error) }
