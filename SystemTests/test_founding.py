@@ -228,6 +228,10 @@ def test_the_remedies_for_voters_on_older_snapshots(system, later_volumes, highe
     while higher_epoch == 2 and site.epoch(2) <= site.epoch(1):
         site.crash()
     before = site.metadata(1)
+    if later_volumes == "lost":
+        # The log alone must show what was committed.
+        (site.data(1) / "__cluster_metadata-0/.dmq_committed").unlink()
+        (site.data(1) / "replication-offset-checkpoint").unlink(missing_ok=True)
     site.launch(1)
     found = site.await_health(1, r"mount the later volumes.*snapshots again.*recover-quorum on node (\d)")
     assert site.metadata(1) == before

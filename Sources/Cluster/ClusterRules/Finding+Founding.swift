@@ -55,19 +55,22 @@ extension Finding {
             nodes: lost)
     }
 
-    /// The other voters have begun a second history. Its leader epochs are those of the first again, so their
-    /// logs must not meet those of `node`.
+    /// The quorum and `node` have different histories with the same leader epochs, so their logs must not
+    /// meet. Only the operator knows which one is the first.
     public static func ofOutdatedVoters(beside node: Int32) -> Finding {
         var finding = Finding(
             .votersOutdated, .broken, .quorum,
-            "node \(node) has halted, because voters on older volumes have let the quorum go on without "
-                + "committed metadata; the records since then may be missing in all topics",
-            remedy: "save new records with dmq backup, stop all nodes, and mount the later volumes; if they "
-                + "are lost, restore the snapshots again, \(recovery(on: "node \(node)"))",
+            "node \(node) has halted, because voters on older volumes have begun a second history, and this "
+                + "node and the quorum have different ones; records of its history may be missing in all topics",
+            remedy: "if the running voters are the restored ones, save new records with dmq backup, stop all "
+                + "nodes, and mount the later volumes; if they are lost, restore the snapshots again, "
+                + recovery(on: "node \(node)"),
             nodes: [node])
         finding.details = [
-            "to keep the metadata of the running quorum instead, stop node \(node), move its log directories "
-                + "aside, and start it again"
+            "if several nodes have halted, recover only the best one (see --dry-run); it needs the controller role",
+            "to keep the quorum's history instead, stop node \(node), move its log directories aside with "
+                + "metadata.log.dir, and start it again; this gives up its replicas, so first check that each "
+                + "partition has a leader on another node",
         ]
         return finding
     }

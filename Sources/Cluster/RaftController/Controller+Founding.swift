@@ -39,10 +39,9 @@ extension Controller {
     /// Only the leader changes of failed elections precede the first metadata.
     private static let maximumLeadingBatchCount = 100
 
-    /// Finds the origin and the elections at the start. Raft has the log replayed only after it has accepted
-    /// a leader, which may be that of another cluster.
-    func readHistory() throws(MetadataLogError) {
-        endpoint.elections = try quorum.log.committedElections(committed)
+    /// Finds the origin at the start. Raft has the log replayed only after it has accepted a leader, which
+    /// may be that of another cluster.
+    func readOrigin() {
         var (first, delta) = (committed, MetadataDelta())
         let end = quorum.log.log.highWatermark
         for _ in 0..<Self.maximumLeadingBatchCount where first.origin == nil && first.endOffset < end {

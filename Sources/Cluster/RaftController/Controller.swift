@@ -176,7 +176,8 @@ public final class Controller {
         repair.begin()
         do {
             committed = try quorum.log.load()
-            try readHistory()
+            endpoint.elections = try quorum.log.committedElections(&committed)
+            readOrigin()
             protectCredentials()
             observers.append(WeakObserver(observer: sessions))
             snapshotState.endOffset = committedOffset

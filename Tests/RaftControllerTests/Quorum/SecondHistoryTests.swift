@@ -43,6 +43,24 @@ struct SecondHistoryTests {
         #expect(second.active?.process?.controller.epoch == epoch)
     }
 
+    @Test("a snapshot of an earlier release gets its elections from the log")
+    func earlierSnapshot() throws {
+        let simulation = try history(seed: 1, elections: 1, without: [])
+        let node = try #require(simulation.active)
+        let before = try #require(node.process?.controller)
+        let (known, end) = (
+            before.committed.elections, try #require(before.place(of: before.committedOffset))
+        )
+        try before.quorum.log.snapshots.write(
+            before.image, voters: before.quorum.voters.records, MetadataSnapshotID(end),
+            lastTimestamp: Timestamp(1),
+            now: Timestamp(1))
+        node.kill()
+        try node.start()
+        let found = try #require(node.process?.controller.committed)
+        #expect(found.snapshot == MetadataSnapshotID(end) && found.elections.suffix(1) == known.suffix(1))
+    }
+
     /// The checksum of an election is its epoch, except in the epoch `foreign`.
     private func elections(_ starts: [Int64: Int64], end: Int64, foreign: Int64 = 0) -> ElectionHistory {
         var numbers = [end]

@@ -73,13 +73,38 @@ extension MetadataLog {
         return (found, lastChange)
     }
 
-    /// The elections of a snapshot, and those after it that the files show to be committed.
-    func committedElections(_ loaded: LoadedMetadata) throws(MetadataLogError) -> ElectionHistory {
-        var history = loaded.elections
-        try forEachControlRecord(from: loaded.endOffset, below: log.highWatermark) { record, header in
+    /// The elections of a snapshot, and those after it that the files show to be committed. A snapshot
+    /// without elections gets those that are still in the log.
+    func committedElections(_ loaded: inout LoadedMetadata) throws(MetadataLogError) -> ElectionHistory {
+        if loaded.elections.numbers == nil, let id = loaded.snapshot, log.logStartOffset < id.endOffset,
+            log.leaderEpoch(at: id.endOffset - 1) == id.epoch
+        {
+            loaded.elections = try extend(ElectionHistory(), from: log.logStartOffset, to: id.endOffset)
+        }
+        // The stored high watermark may be old or lost. But a leader writes metadata only after its first
+        // record is committed.
+        var (end, last) = (log.highWatermark, LeaderEpoch.none)
+        try Self.mapping(log.path) {
+            try forEachBatch(from: max(end, loaded.endOffset), below: log.logEndOffset) { _, header in
+                if !header.attributes.isControl { last = header.partitionLeaderEpoch }
+            }
+        }
+        if let start = log.knownLeaderEpochs.last(where: { $0.epoch == last })?.startOffset,
+            start > log.logStartOffset
+        {
+            end = max(end, start + 1)
+        }
+        return try extend(loaded.elections, from: loaded.endOffset, to: end)
+    }
+
+    private func extend(_ known: ElectionHistory, from start: Offset, to end: Offset) throws(MetadataLogError)
+        -> ElectionHistory
+    {
+        var history = known
+        try forEachControlRecord(from: start, below: end) { record, header in
             if case .leaderChange = record { history.addElection(header) }
         }
-        history.advance(to: log.highWatermark)
+        history.advance(to: end)
         return history
     }
 
