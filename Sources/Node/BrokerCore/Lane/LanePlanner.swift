@@ -117,14 +117,20 @@ struct LanePlanner {
     }
 
     /// What speaks against a lane, the gravest first.
-    private typealias Drawbacks = (overTopicLimit: Int, far: Int, overTopicShare: Int, overNodeShare: Int)
-    private static let noDrawbacks: Drawbacks = (0, 0, 0, 0)
+    private typealias Drawbacks = (
+        overTopicLimit: Int, overNodeLimit: Int, far: Int, overTopicShare: Int, overNodeShare: Int
+    )
+    private static let noDrawbacks: Drawbacks = (0, 0, 0, 0, 0)
 
     private func drawbacks(of lane: Int, distance: Int, _ isLeader: Bool, _ topic: Load) -> Drawbacks {
         let count = laneCount
         func share(_ total: Int) -> Int { (total + count - 1) / count }
+        func limit(_ total: Int) -> Int { total * 5 / (4 * count) + 1 }
+        // A larger topic must not become uneven to make up for others.
+        let isSmall = limit(topic.total.sum) == 1
         return (
-            topic.excess(on: lane, isLeader: isLeader) { $0 * 5 / (4 * count) + 1 },
+            topic.excess(on: lane, isLeader: isLeader, limit: limit),
+            isSmall ? node.excess(on: lane, isLeader: isLeader, limit: limit) : 0,
             distance > Self.reach ? 1 : 0,
             topic.excess(on: lane, isLeader: isLeader, limit: share),
             // An eighth more is not worth another stream.
@@ -137,7 +143,8 @@ struct LanePlanner {
         // In the order +1, -1, +2, -2 and so on.
         for step in 1..<laneCount {
             let distance = (step + 1) / 2
-            if least == Self.noDrawbacks || distance > Self.reach && least.overTopicLimit == 0 { break }
+            let isWithinLimits = least.overTopicLimit == 0 && least.overNodeLimit == 0
+            if least == Self.noDrawbacks || distance > Self.reach && isWithinLimits { break }
             let lane = (home + (step.isMultiple(of: 2) ? laneCount - distance : distance)) % laneCount
             let found = drawbacks(of: lane, distance: distance, isLeader, topic)
             if found < least { (best, least) = (lane, found) }

@@ -34,7 +34,7 @@ package struct PartitionPlacement: Sendable {
     @inline(__always)
     package func lane(of partition: TopicPartition) -> Int {
         if laneCount == 1 { return 0 }
-        let hash = Self.hash(partition)
+        let hash = Self.hash(partition, laneCount)
         if filter & Self.bit(hash) != 0, let lane = exception(for: partition) { return lane }
         return Int(hash % UInt64(laneCount))
     }
@@ -49,7 +49,7 @@ package struct PartitionPlacement: Sendable {
 
     /// The lane of a partition without an exception.
     static func hashedLane(of partition: TopicPartition, laneCount: Int) -> Int {
-        Int(hash(partition) % UInt64(laneCount))
+        Int(hash(partition, laneCount) % UInt64(laneCount))
     }
 
     mutating func move(_ partition: TopicPartition, to lane: Int) {
@@ -58,19 +58,24 @@ package struct PartitionPlacement: Sendable {
         var own = exceptions.removeValue(forKey: partition.topic) ?? Exceptions()
         own.set(isHashed ? Self.noException : Int16(lane), at: Int(partition.partition))
         if own.count > 0 { exceptions[partition.topic] = own }
-        filter = exceptions.isEmpty ? 0 : filter | Self.bit(Self.hash(partition))
+        filter = exceptions.isEmpty ? 0 : filter | Self.bit(Self.hash(partition, laneCount))
         version += 1
     }
 
     private static func bit(_ hash: UInt64) -> UInt64 { 1 &<< (hash % 64) }
 
-    private static func hash(_ partition: TopicPartition) -> UInt64 {
+    /// Up to this many lanes the hash is that of release 0.5.0, and `LanePlanner` reaches all lanes anyway.
+    private static let unmixedLaneLimit = 8
+
+    private static func hash(_ partition: TopicPartition, _ laneCount: Int) -> UInt64 {
         // FNV-1a.
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
         // Through a span: the string's own iterator takes 30 instructions for each byte.
         let topic = partition.topic
         let bytes = topic.utf8.span
         for index in bytes.indices { hash = (hash ^ UInt64(bytes[index])) &* 0x100_0000_01B3 }
+        // Without this, names that differ only in their last bytes have the same lane of 16, 32 or 64.
+        if laneCount > unmixedLaneLimit { hash = (hash ^ hash >> 32) &* 0x9E37_79B9_7F4A_7C15 }
         return hash >> 32 &+ UInt64(UInt32(bitPattern: partition.partition))
     }
 }
