@@ -75,8 +75,6 @@ def table(rounds: Sequence[Round]) -> str:
     rows = [header, ["---", *["---:"] * (len(header) - 1)]]
     for figure in rounds[0][first]:
         values = {side: [one[side][figure] for one in rounds] for side in rounds[0]}
-        if not any(map(any, values.values())):
-            continue
         rows.append([figure, _cell(values[first])])
         for other in others:
             pairs = zip(values[first], values[other], strict=True)
