@@ -172,11 +172,11 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             return nil
         }
         place.store(kind, of: log, extent, batches)
-        log.member.copying.end()
+        log.member.copying.release()
         return sequence
     }
 
-    /// The part of `stage` that needs the lock. The frame is not written until the lane has ended `copying`.
+    /// The part of `stage` that needs the lock. If there is room, the caller must release `copying`.
     private func reserve(_ entryByteCount: Int, for log: JournaledLog) -> (JournalFrame.Place, UInt64)? {
         lock.acquire()
         defer { lock.release() }
@@ -192,7 +192,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             space.logCount += 1
         }
         statistics.entryCount += 1
-        log.member.copying.begin(frames.nextSequence)
+        log.member.copying.acquire()
         return (frames.filling.reserve(entryByteCount: entryByteCount), noteEntry(of: log.member))
     }
 

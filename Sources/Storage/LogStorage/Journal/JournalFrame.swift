@@ -69,7 +69,7 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
     func awaitEntries() {
         var index = 0
         while index < members.count {
-            members[index].copying.wait(whileAt: numbers.sequence)
+            members[index].copying.withLock {}
             index += 1
         }
         while let part = outgrown.popLast() { buffer.copy(part, to: part.range.lowerBound) }

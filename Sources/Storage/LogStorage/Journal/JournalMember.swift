@@ -12,8 +12,8 @@ final class JournalMember: @unchecked Sendable {
     /// Whether the lane has ended with all its segments synced.
     var hasLeft = false
 
-    /// The frame into which the lane copies an entry, outside the journal's lock.
-    let copying = BusyMark()
+    /// Held while the lane copies an entry, so that a frame's writer can wait for it. No other lane takes it.
+    let copying = ContendedLock()
 
     private let hasNews = Atomic(false)
     private let needsWakeUp = Atomic(false)
