@@ -29,6 +29,18 @@ struct ClockTableTests {
         #expect(table.time == ClusterTime(right + 31 * day))
     }
 
+    @Test("the summary gives the table's time, or none", arguments: [-9, 0, 9], [-9, 0, 9])
+    func summary(peerDays: Int64, jumpDays: Int64) {
+        var table = table()
+        #expect(table.steadyClocks == nil)
+        table.noteResponse([reading(2, days: peerDays), reading(3, days: 0)])
+        let wall = right + 501 + jumpDays * day
+        let time = table.steadyClocks?.time(wall: wall, monotonic: 500)
+        table.observe(wall: wall, monotonic: 500)
+        #expect(time == (peerDays <= 0 && jumpDays == 0 ? table.time : nil))
+        #expect(table.steadyClocks?.time(wall: wall, monotonic: 500) ?? table.time == table.time)
+    }
+
     @Test("only a majority changes the timestamps of records")
     func timestamps() {
         var table = table()

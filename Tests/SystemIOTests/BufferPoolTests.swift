@@ -25,6 +25,23 @@ struct BufferPoolTests {
         #expect(pool.keptByteCount == 0)
     }
 
+    @Test("a busy pool keeps more, within its limit, and no longer than it is busy")
+    func busyPool() {
+        let pool = BufferPool(limitByteCount: 16 << 12, keptByteCount: 2 << 12)
+        var held = (0..<20).map { _ in pool.takeAlways(byteCount: 1 << 12) }
+        for (used, kept) in [(16, 2), (8, 10), (3, 5), (0, 2)] {
+            while held.count > used { held.removeLast() }
+            #expect(pool.keptByteCount == kept << 12 && pool.usedByteCount == held.count << 12)
+        }
+    }
+
+    @Test("a new size replaces the stalest one, unless it is too large to keep")
+    func changingSizes() {
+        let pool = BufferPool(limitByteCount: 1 << 30, keptByteCount: 6144)
+        for byteCount in [2048, 1024, 4096, 1 << 20] { _ = pool.takeAlways(byteCount: byteCount) }
+        #expect(pool.keptByteCount == 1024 + 4096)
+    }
+
     @Test("a job's buffer is zeroed and writable to its end", arguments: [1, 65_535, 65_536, 1_000_001])
     func jobBuffer(byteCount: Int) {
         let buffer = IOBuffer.forJob(byteCount: byteCount)

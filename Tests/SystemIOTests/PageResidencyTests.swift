@@ -4,6 +4,23 @@ import Testing
 
 @Suite("Probes of the page cache")
 struct PageResidencyTests {
+    @Test("a probe sees later writes, spans windows, and maps a window again that had to make room")
+    func windows() throws {
+        let directory = try TemporaryDirectory()
+        let file = try PosixFileSystem().open(directory.file("records"), .createNew)
+        let edge = Int64(ProbeWindows.windowByteCount)
+        let range = edge - 100..<edge + 100
+        for position in [range.lowerBound, edge] {
+            #expect(!file.isCached(range))
+            try file.write([BufferSlice(IOBuffer(byteCount: 100))], at: position)
+        }
+        #expect(file.isCached(range))
+        for number in 2..<Int64(ProbeWindows.limit + 9) {
+            #expect(!file.isCached(number * edge..<number * edge + 1))
+        }
+        #expect(file.isCached(range))
+    }
+
     @Test("written and loaded pages are cached, and dropped ones are not")
     func probes() throws {
         let directory = try TemporaryDirectory()

@@ -8,10 +8,10 @@ import Testing
 
 @Suite("Lanes that visit others")
 struct VisitingTests {
-    func lane(_ backend: NetworkChoice) throws -> Lane {
+    func lane(_ backend: NetworkChoice, clock: any TimeSource = SystemClock()) throws -> Lane {
         try Lane(
             index: 0, backend: backend, requestMemory: FrameMemory(limitByteCount: 16 << 20),
-            responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: SystemClock(), log: .silent)
+            responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: clock, log: .silent)
     }
 
     /// A lane of its own thread, and one that the test turns by hand.
@@ -58,6 +58,29 @@ struct VisitingTests {
         }
 
         var count: Int { steps.withLock { $0.count } }
+    }
+
+    @Test("After a long visit the other lanes are woken", arguments: NetworkChoice.backEnds)
+    func longVisit(_ backend: NetworkChoice) throws {
+        let clock = SimulatedClock()
+        let sender = try lane(backend, clock: clock)
+        let pairs = try (0..<3).map { _ in try Pair(sender, try lane(backend, clock: clock)) }
+        let own = JoinableThread.currentIdentity
+        for _ in 0..<20 {
+            let trace = Trace()
+            for receiver in pairs.map(\.receiver) {
+                while !receiver.mustBeWoken {}
+                _ = sender.submit {
+                    _ = receiver.submit(from: sender, mayVisit: true) {
+                        clock.advance(nanoseconds: Lane.visitingNanoseconds)
+                        trace.note(0)
+                    }
+                }
+            }
+            sender.turn(waitNanoseconds: 0)
+            while trace.count < pairs.count {}
+            #expect(trace.steps.withLock { $0.filter { $0.thread == own }.count } <= 1)
+        }
     }
 
     @Test(
