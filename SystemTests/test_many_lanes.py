@@ -59,6 +59,7 @@ def test_probes_of_the_page_cache_keep_their_mappings_until_the_file_is_deleted(
     first = read()
     assert len(first) == 2
     assert read() == first
-    admin.delete_records([TopicPartition("events", 0, 30)]).popitem()[1].result(PATIENCE_SECONDS)
+    end = TopicPartition("events", 0, 30)
+    admin.delete_records([end])[end].result(PATIENCE_SECONDS)
     inode = first.pop().split()[4]
     eventually(lambda: all(line.split()[4] != inode for line in windows()))
