@@ -4,7 +4,7 @@ internal import Synchronization
 /// A part of a pool's memory for one purpose, so that other purposes cannot use it up. It is thread-safe.
 ///
 /// A share gives out buffers until it has reached its limit, so the last one may exceed the limit. Waiters
-/// are served first in, first out, so small requests cannot starve a large one. While nobody waits, no
+/// are served first in, first out, so small requests cannot starve a large one. Without waiters, no
 /// lock is taken.
 public final class BufferShare: Sendable {
     public let limitByteCount: Int
