@@ -21,7 +21,8 @@ public struct NodeAppendQueues {
             let third = Self.threadLimit / 3
             syncsOfDevice = max(min(8 * laneCount, third, 2 * third / deviceCount), 1)
             writesOfDevice = max(min(2 * laneCount, third / deviceCount), 1)
-            workersOfRing = max(Self.threadLimit / laneCount, 1)
+            // The kernel starts workers eagerly, so rings get the last third only to have two each.
+            workersOfRing = max(2 * third / laneCount, min(Self.threadLimit / laneCount, 2), 1)
         }
     }
 
