@@ -2,11 +2,17 @@ import Base
 import DMQProgram
 import SystemIO
 
+/// Exits without returning to the main actor. That needs a new thread, which a process at its limit awaits
+/// forever.
+nonisolated func runAndExit() async {
+    ProcessExit.end(status: await Program.run(commandLine: CommandLine.arguments))
+}
+
 CrashReport.install(Logger(component: "dmq", sink: StandardErrorLog()))
 if ProcessEnvironment.value("DMQ_VALGRIND") != nil {
     // libdispatch takes the main thread over while it awaits, in a way that valgrind does not survive.
-    Task.detached { ProcessExit.end(status: await Program.run(commandLine: CommandLine.arguments)) }
+    Task.detached { await runAndExit() }
     let pause = Pause()
     while true { pause.wait(nanoseconds: .max) }
 }
-ProcessExit.end(status: await Program.run(commandLine: CommandLine.arguments))
+await runAndExit()
