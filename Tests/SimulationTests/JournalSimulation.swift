@@ -315,6 +315,7 @@ final class JournalSimulation {
 
     private func makeLane(_ fileSystem: SimulatedFileSystem, _ journals: Journals) -> Lane {
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
+        queue.offloadsWrites = bug == nil && seed % 3 == 2
         var used: any AppendQueue = queue
         if bug == .earlyReuse { used = BuggyAppendQueue(queue) }
         let lane = LogLane(queue: used, timeSource: disk.clock, journals: journals)
