@@ -1,7 +1,6 @@
 """The journal with real processes and files: power failures, orderly stops, and dmq-dump-log."""
 
 import array
-import contextlib
 import fcntl
 import json
 import os
@@ -19,6 +18,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness import SCRIPTS
 from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
+from volumes import volume
 
 TOPIC = "keyed"
 # A journal needs several partitions on one lane, however many cores there are.
@@ -219,20 +219,6 @@ def test_an_orderly_stop_under_load_leaves_no_journal(system):
     assert journals(data) == []
     assert (data / ".kafka_cleanshutdown").exists()
     expect_each_record_once(system.broker(SETTINGS, data), load)
-
-
-@contextlib.contextmanager
-def volume(system, *arguments):
-    """A path on a new file system. It is mounted in a namespace that ends with the block."""
-    folder = system.new_path("volume")
-    folder.mkdir()
-    script = 'mount "$@" && echo mounted && exec cat'
-    user = ["--map-root-user"] if os.geteuid() else []
-    command = ["unshare", *user, "--mount", "sh", "-c", script, "sh", *arguments, folder]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        if not holder.stdout.readline():
-            pytest.skip("mounting this file system in a namespace is not permitted")
-        yield folder.parents[-1] / f"proc/{holder.pid}/root" / folder.relative_to("/")
 
 
 def test_a_log_directory_without_direct_io_has_a_journal_too(system, monkeypatch):

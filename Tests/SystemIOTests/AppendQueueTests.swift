@@ -6,7 +6,7 @@ import Testing
 
 /// The append queues under test. A kernel without io_uring fails these tests.
 enum QueueKind: String, CaseIterable, Sendable, CustomStringConvertible {
-    case ringLinked, ringInline, ringOfEight, epoll, epollWithOneThread
+    case ringLinked, ringInline, ringOfEight, epoll, epollWithOneThread, offloading
 
     var description: String { rawValue }
 
@@ -17,6 +17,7 @@ enum QueueKind: String, CaseIterable, Sendable, CustomStringConvertible {
         case .ringOfEight: try RingAppendQueue(entries: 8)
         case .epoll: try EpollAppendQueue()
         case .epollWithOneThread: try EpollAppendQueue(syncThreads: 1)
+        case .offloading: try EpollAppendQueue(offloadsWrites: true)
         }
     }
 }
