@@ -51,6 +51,14 @@ import Testing
         }
         #expect(work < 600)
         #expect(topics.map(\.name) == (0..<600).map(ManyTopics.name).sorted())
+        let isKept = node.node.lanes.gatherAndWait {
+            $0.siblings.topicListings.listing($0.topicsEdition, version: 12) != nil
+        }
+        #expect(isKept?.first == true)
+        let laterWork = try node.countLaneWork {
+            topics = try client.ask(MetadataRequest(topics: nil), version: 12).topics
+        }
+        #expect(laterWork < 600 && topics.count == 600)
     }
 
     @Test("many transactions")
