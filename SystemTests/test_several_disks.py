@@ -5,15 +5,17 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from clusters import Cluster
 from harness import Broker
 from numbered_records import Reader, Writer
-from scripts.waiting import wait_for
+from scripts.waiting import PATIENCE_SECONDS, wait_for
 from single_requests import ask
 from volumes import tmpfs, volume
 
@@ -124,6 +126,36 @@ def test_offloaded_writes_leave_intact_segments_and_indexes(system):
         expect_all(client, writer)
         system.expect_no_damage(broker.address)
         assert broker.stop() == 0
+
+
+@pytest.mark.seconds(5)
+def test_index_entries_that_were_stored_after_a_checkpoint_hide_no_timestamp(system):
+    with tmpfs(system, 512) as disk:
+        settings = {"metadata.log.dir": disk / "metadata", "log.flush.offset.checkpoint.interval.ms": 2000}
+        data, now = system.new_path("data"), int(time.time() * 1000)
+        broker = system.broker(settings, data)
+        create(system, broker.address, "events", 1)
+        producer = Producer({"bootstrap.servers": broker.address, "linger.ms": 0})
+
+        def produce(*timestamps):
+            for timestamp in timestamps:
+                producer.produce("events", bytes(5000), timestamp=timestamp)
+                assert producer.flush(PATIENCE_SECONDS) == 0
+
+        # Too few index entries for a job, so the checkpoint syncs none.
+        produce(now, now + 1, now, now)
+        points, index = data / "recovery-point-offset-checkpoint", data / "events-0" / f"{0:020}.index"
+        wait_for("the checkpoint", lambda: points.exists() and "events 0 4" in points.read_text())
+        produce(*[now] * 5)
+        wait_for("the index entries", lambda: any(index.read_bytes()))
+        broker.kill()
+        # A power loss can keep the unsynced pages of one file, and lose those of another.
+        os.truncate(index.with_suffix(".timeindex"), 0)
+        broker = system.broker(settings, data)
+        with contextlib.closing(Consumer({"bootstrap.servers": broker.address, "group.id": "g"})) as consumer:
+            [found] = consumer.offsets_for_times([TopicPartition("events", 0, now + 1)], PATIENCE_SECONDS)
+        assert found.offset == 1
+        broker.kill()
 
 
 @needs_root

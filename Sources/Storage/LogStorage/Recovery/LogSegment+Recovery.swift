@@ -73,7 +73,7 @@ extension LogSegment {
         }
     }
 
-    /// Keeps the index entries below the recovery point, which were synced before it was checkpointed, and
+    /// Keeps the index entries below the recovery point that were synced before it was checkpointed, and
     /// drops the rest, which a crash may have corrupted.
     ///
     /// - Returns: the batch at which to start the scan; nil, with nothing changed, if the indexes do not
@@ -97,7 +97,10 @@ extension LogSegment {
         {
             return nil
         }
-        let offsetCount = soundPrefix(of: offsets, below: recoveryPoint)
+        // `SegmentUpkeep` may store entries below the recovery point after the checkpoint. A power loss can
+        // keep those of the offset index alone, so the scan starts at one that the digests cover.
+        let coveredCount = (health.digests?.offsets.byteCount ?? .max) / OffsetIndex.entryByteCount
+        let offsetCount = min(soundPrefix(of: offsets, below: recoveryPoint), coveredCount)
         guard let start = try scanStart(offsetCount == 0 ? nil : offsets.entry(offsetCount - 1)) else {
             return nil
         }
