@@ -58,6 +58,19 @@ struct OffloadedWriteTests {
         #expect(try fixture.texts() == ["first"])
     }
 
+    @Test("A log stays on its lane while its write is overdue")
+    func overdueWrite() throws {
+        let fixture = try JournalFixture(offloadsWrites: true)
+        let log = fixture.logs[0]
+        #expect(fixture.manager.prepareToLeaveLane(log.partition, cleaner: nil))
+        try fixture.append("a", to: log)
+        fixture.lane.flush()
+        fixture.disk.clock.advance(nanoseconds: 1_000_000_000)
+        #expect(!fixture.manager.prepareToLeaveLane(log.partition, cleaner: nil))
+        fixture.settle()
+        #expect(fixture.manager.prepareToLeaveLane(log.partition, cleaner: nil))
+    }
+
     @Test("A hanging disk refuses changes only while its requests wait")
     func hangingDisk() throws {
         let fixture = try JournalFixture(offloadsWrites: true)

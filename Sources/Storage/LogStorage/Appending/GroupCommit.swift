@@ -151,8 +151,11 @@ final class GroupCommit: AppendCompletionHandler {
     /// Whether it is idle, and no flush is due that would start a sync.
     var isAtRest: Bool { isIdle && !isFlushNoted }
 
-    /// For how long the oldest sync has been in flight, in nanoseconds; 0 without one.
-    var syncAge: UInt64 { progress.tickets.first.map { disk.now - $0.start } ?? 0 }
+    /// For how long the oldest sync or offloaded write has been in flight, in nanoseconds; 0 without one.
+    var requestAge: UInt64 {
+        let now = disk.now
+        return now - min(progress.tickets.first?.start ?? now, offloaded?.start ?? now)
+    }
 
     /// Queues the record batches in `slice` after all earlier appends. Their offsets must already be
     /// assigned.

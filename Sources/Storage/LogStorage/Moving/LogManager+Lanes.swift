@@ -14,8 +14,8 @@ public struct DetachedLog {
 // the partition. That includes earlier logs of the same name, because the new lane does not know of their
 // deletions and revocations. `PartitionLog.isLeavingLane` keeps new background work from beginning.
 extension LogManager {
-    /// A sync that is in flight for longer suggests that the disk hangs, and appends would wait for it.
-    private static let overdueSyncNanoseconds: UInt64 = 100_000_000
+    /// A write or sync in flight for longer suggests that the disk hangs, and appends would wait for it.
+    private static let overdueNanoseconds: UInt64 = 100_000_000
 
     /// Stops the journal entries and the background work of a log. Appends and reads go on.
     public func beginLeavingLane(_ partition: TopicPartition) {
@@ -38,7 +38,7 @@ extension LogManager {
         beginLeavingLane(partition)
         if let log = logs[partition] {
             guard log.advanceLeavingJournal(), log.fileWork.isIdle,
-                log.commit.syncAge < Self.overdueSyncNanoseconds
+                log.commit.requestAge < Self.overdueNanoseconds
             else { return false }
         }
         return !deletions.contains(partition) && cleaner?.isBusy(with: partition) != true
