@@ -368,6 +368,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     public func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError) {
         // The epoch of a leader without a record is cut off with the log's end, and followers ask by it.
         try? log.assignLeaderEpoch(leaderEpoch)
+        // The lost appends may be older than the epoch. Consumers and followers must not wait for them.
+        leaderEpochStartOffset = min(leaderEpochStartOffset, offset)
+        electionOffset = min(electionOffset, offset)
         // After a failed sync it is not known what of the written part is on the disk, and no other sync
         // comes.
         let isFinal = log.directory.failure != nil
