@@ -77,6 +77,19 @@ struct LogManagerTests {
         TopicPartition(topic: "t", partition: Int32(number))
     }
 
+    @Test("new logs avoid a directory that hangs")
+    func hangingDirectory() throws {
+        let node = try Node()
+        let activity = node.store.directories[0].directory.activity
+        activity.makeMeter().note(1)
+        activity.pace = .hanging
+        for _ in 0..<2 { _ = activity.sample() }
+        for number in 0..<2 {
+            let log = try node.manager.create(partition(number), settings: LogFixture.smallSegments())
+            #expect(log.directory.path == "/two")
+        }
+    }
+
     @Test("logs spread over the directories and come back after a clean stop without being read")
     func cleanStop() throws {
         let node = try Node()

@@ -147,6 +147,9 @@ public final class LogManager: RecoveryPointKeeper {
             let open = online.filter { !cordonedPaths.contains($0.directory.path) }
             if !open.isEmpty { online = open }
         }
+        // The lane creates the files itself, and would wait for a disk that hangs.
+        let answering = online.filter { !$0.directory.activity.isHangingNow }
+        if !answering.isEmpty { online = answering }
         let paths = online.map(\.directory.path)
         var chosen = paths.first
         updatePlanner { chosen = $0.place(partition, of: id, isLeader: isLeader, among: paths) }
