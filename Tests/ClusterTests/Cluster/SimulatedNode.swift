@@ -54,6 +54,9 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             SimulatedAppendQueue(fileSystem, seed: SystemRandom.seed(), pace: server.pace)
         }
         for queue in queues { queue.begin = { [unowned server] in server.beginning(ofRequestAt: $0) } }
+        // With odd seeds, two log directories stand for two file systems.
+        let offloadsWrites = paths.count > 1 && simulation.seed % 2 == 1 && simulation.bug == nil
+        for queue in queues { queue.offloadsWrites = offloadsWrites }
         self.queues = queues
         let threads = SimulatedDiskThreads(process, server)
         // Without threads, a lane does at once what it would hand to them.
