@@ -138,7 +138,7 @@ extension FetchLaneBatch {
             let isLeftOut = item.answer.byteCount == 0 && item.asked.fetchOffset < visibleEnd(item, replica)
             let isCut = limit < Int(item.asked.maxBytes)
             item.answer.isCrowdedOut = isCut || isLeftOut
-            // As in Kafka, a batch that exceeds the rest of the response uses it up.
+            // Kafka would try the later partitions. Searching each for a batch that fits costs too much.
             if isCut && isLeftOut { fetch.room.byteCount = 0 }
         }
         // A blocking read returns at least one batch, but only the first of a response may exceed the limit.
