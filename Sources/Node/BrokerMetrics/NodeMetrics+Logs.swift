@@ -145,5 +145,35 @@ extension NodeMetrics {
             "dmq_log_appends_rejected_total", .counter,
             "appends rejected because the log directory was full or offline"
         ) { $0.rejectedAppendCount }
+        write("dmq_disk_bytes_per_second", .gauge, "bytes that the device reads and writes") {
+            $0.use.map { Int($0.bytesPerSecond) }
+        }
+        write("dmq_disk_requests_per_second", .gauge, "requests that the device completes") {
+            $0.use.map { Int($0.requestsPerSecond) }
+        }
+        write("dmq_disk_capacity_bytes_per_second", .gauge, "most bytes while appends queued, or 0") {
+            $0.use.map { Int($0.byteCapacity) }
+        }
+        write("dmq_disk_capacity_requests_per_second", .gauge, "most requests while appends queued, or 0") {
+            $0.use.map { Int($0.requestCapacity) }
+        }
+        writeDiskWork(&writer)
+    }
+
+    private func writeDiskWork(_ writer: inout some MetricWriter) {
+        writer.begin(MetricFamily("dmq_disk_limit_reached", .gauge, "1 while appends queue at this limit"))
+        for directory in status.logDirectories {
+            guard let reached = directory.use?.reachedLimits else { continue }
+            for limit in DiskUse.Limit.allCases {
+                writer.sample(
+                    [("path", directory.path), ("limit", limit.rawValue)], reached.contains(limit) ? 1 : 0)
+            }
+        }
+        writer.begin(MetricFamily("dmq_disk_work_bytes_total", .counter, "bytes of work other than appends"))
+        for directory in status.logDirectories {
+            for (work, count) in zip(BackgroundWork.allCases, directory.workByteCounts) {
+                writer.sample([("path", directory.path), ("work", "\(work)")], count)
+            }
+        }
     }
 }

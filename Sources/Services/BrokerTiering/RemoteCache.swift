@@ -52,7 +52,7 @@ final class RemoteCache: Sendable {
             DownloadCache(capacity: settings[BrokerSettings.remoteCacheBytes], entryLimit: Self.chunkLimit))
     }
 
-    /// On a worker: writes batches to a new file, without a sync.
+    /// On a worker: writes batches to a new file.
     func makeFile(_ batches: BufferSlice, _ logs: LogStore, nodeID: Int32) throws(IOError) -> any File {
         let home = (logs.onlineDirectories.first ?? logs.directories[0]).directory
         let (fileSystem, folder) = (home.fileSystem, directory ?? home.path)
@@ -71,7 +71,11 @@ final class RemoteCache: Sendable {
             try fileSystem.remove(path)
             return file
         }
-        try file.write([batches], at: 0)
+        if directory == nil {
+            try home.scheduler.fill(file, with: batches, for: .backlog)
+        } else {
+            try file.write([batches], at: 0)
+        }
         return file
     }
 

@@ -4,6 +4,8 @@ internal import Base
 public struct DiskCounters: Sendable, Equatable {
     public var byteCount: UInt64
     public var requestCount: UInt64
+    /// The time with a request in flight; nil if the device is not listed.
+    public var busyMilliseconds: UInt64?
 
     public init(byteCount: UInt64 = 0, requestCount: UInt64 = 0) {
         self.byteCount = byteCount
@@ -35,6 +37,7 @@ public struct DiskCounters: Sendable, Equatable {
             let requests = fields[3].addingSaturated(fields[7])
             if fields[0] == major && fields[1] == minor {
                 self = DiskCounters(byteCount: bytes, requestCount: requests)
+                busyMilliseconds = fields.count > 12 ? fields[12] : nil
                 writes = Writes(
                     requestCount: fields[7], flushCount: fields.count > 18 ? fields[18] : 0,
                     byteCount: fields[9].multipliedSaturated(by: Self.sectorByteCount))

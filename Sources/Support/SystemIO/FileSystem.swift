@@ -161,10 +161,11 @@ extension File {
 
     /// Reads `range` into the page cache, and waits for it. Up to 256 KiB, exactly that range is read. A
     /// larger one uses the kernel's read-ahead, which is faster but queues further reads at the disk.
+    /// - Parameter exactly: does without read-ahead for any size, and queues the whole range at once.
     /// - Returns: false if it is not all cached afterwards, because memory is short or the file ends earlier.
-    public func loadIntoCache(_ range: Range<Int64>) throws(IOError) -> Bool {
+    public func loadIntoCache(_ range: Range<Int64>, exactly: Bool = false) throws(IOError) -> Bool {
         if range.isEmpty { return true }
-        if range.count <= 2 * Self.bytesPerAdvice {
+        if exactly || range.count <= 2 * Self.bytesPerAdvice {
             // The kernel may shorten the advice to the device's read-ahead size, so it is given in steps.
             for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.bytesPerAdvice) {
                 advise(.willNeed, start..<min(start + Int64(Self.bytesPerAdvice), range.upperBound))

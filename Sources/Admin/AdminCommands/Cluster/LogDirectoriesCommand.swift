@@ -47,6 +47,12 @@ enum LogDirectoriesCommand {
             json.field("trouble", directory.trouble.map { "\($0)" })
             json.field("totalByteCount", directory.totalByteCount)
             json.field("usableByteCount", directory.usableByteCount)
+            if let load = directory.load {
+                json.field("bytesPerSecond", load.bytesPerSecond)
+                json.field("requestsPerSecond", load.requestsPerSecond)
+                json.field("atByteLimit", load.isAtByteLimit)
+                json.field("atRequestLimit", load.isAtRequestLimit)
+            }
             json.array("partitions") { json in
                 for replica in directory.replicas {
                     json.object { json in
@@ -69,6 +75,13 @@ enum LogDirectoriesCommand {
         }
     }
 
+    private static func reachedLimits(_ load: LogDirectoryDescription.Load) -> [String] {
+        var limits: [String] = []
+        if load.isAtByteLimit { limits.append("bytes (\(ByteCountText.format(load.bytesPerSecond))/s)") }
+        if load.isAtRequestLimit { limits.append("requests (\(load.requestsPerSecond)/s)") }
+        return limits
+    }
+
     private static func text(
         _ directory: LogDirectoryDescription, isDetailed: Bool, _ output: Output
     ) throws {
@@ -81,6 +94,9 @@ enum LogDirectoriesCommand {
                 "\(ByteCountText.format(total)), \(counted(directory.replicas.count, "partition"))"
             if let usable = directory.usableByteCount { line += ", \(ByteCountText.format(usable)) free" }
             if let trouble = directory.trouble { line += ", \(text(trouble))" }
+            if let limits = directory.load.map(reachedLimits), !limits.isEmpty {
+                line += ", at the disk's limit of \(limits.joined(separator: " and "))"
+            }
         }
         try output.line(line)
         if !isDetailed { return }

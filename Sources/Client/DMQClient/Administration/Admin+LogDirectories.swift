@@ -81,6 +81,7 @@ extension LogDirectoryDescription {
         totalByteCount = result.totalBytes < 0 ? nil : result.totalBytes
         usableByteCount = result.usableBytes < 0 ? nil : result.usableBytes
         strayByteCount = result.strayByteCount
+        load = Load(DiskLoadField.numbers(in: result.unknownTaggedFields))
         trouble = result.troubleCode.flatMap { Trouble(rawValue: $0) }
         lostRecordCount = result.lostRecordCount
         replicas = result.topics.flatMap { topic in

@@ -161,8 +161,26 @@ public struct LogDirectoryDescription: Sendable {
         case full = 3
     }
 
+    /// What the directory's device does, for all processes together.
+    public struct Load: Hashable, Sendable {
+        public let bytesPerSecond: Int64
+        public let requestsPerSecond: Int64
+        /// Whether appends queue because the device transfers no more bytes.
+        public let isAtByteLimit: Bool
+        /// Whether appends queue because the device takes no more requests.
+        public let isAtRequestLimit: Bool
+
+        init?(_ numbers: [Int64]?) {
+            guard let numbers, numbers.count >= 4 else { return nil }
+            (bytesPerSecond, requestsPerSecond) = (max(numbers[0], 0), max(numbers[1], 0))
+            (isAtByteLimit, isAtRequestLimit) = (numbers[2] != 0, numbers[3] != 0)
+        }
+    }
+
     public let broker: Int32
     public let path: String
+    /// Nil if the broker does not know its device. Kafka's brokers do not report it.
+    public let load: Load?
     /// Nil while the directory is well. Kafka's brokers do not report it.
     public let trouble: Trouble?
     /// Why the directory is offline; nil if it is online.

@@ -381,6 +381,22 @@ public enum DirectoryTroubleField {
     }
 }
 
+/// In `DescribeLogDirsResponse.DescribeLogDirsResult`: Bytes and requests a second of the device, and for
+/// each of the two 1 if its limit is reached.
+public enum DiskLoadField {
+    public static let tag: UInt32 = 10160
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `PartitionChangeRecord`: The epoch of the last leader that may have lacked committed records.
 /// In `PartitionRecord`: The epoch of the last leader that may have lacked committed records.
 public enum DoubtfulEpochField {

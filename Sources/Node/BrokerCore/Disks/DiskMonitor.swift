@@ -10,6 +10,8 @@ package struct DiskThreads: Sendable {
     let watch: @Sendable (String, _ nanoseconds: UInt64, _ look: @escaping @Sendable () -> Bool) -> Bool
     /// Runs `work`, which waits for the disk.
     let probe: @Sendable (String, _ work: @escaping @Sendable () -> Void) -> Bool
+    /// Nil in simulations, where no thread could wait.
+    var wait: DiskScheduler.Wait?
 
     /// - Parameter pause: must be ended before `workers` finish.
     package static func on(_ workers: BlockingWork, _ pause: Pause) -> DiskThreads {
@@ -19,11 +21,12 @@ package struct DiskThreads: Sendable {
                     while pause.wait(nanoseconds: nanoseconds), look() {}
                 }
             },
-            probe: { path, work in workers.submit(for: .probes(of: path), work) })
+            probe: { path, work in workers.submit(for: .probes(of: path), work) },
+            wait: { pause.wait(nanoseconds: $0) })
     }
 }
 
-/// Feeds the `DiskHealth` of one log directory, runs its probes, and logs its verdicts.
+/// Feeds the `DiskHealth` and the `DiskScheduler` of one log directory, runs probes, and logs verdicts.
 ///
 /// It runs beside the lanes, because a disk that hangs may block any of them in a write, and only while the
 /// directory is in use or in trouble.
@@ -59,6 +62,7 @@ final class DiskMonitor: Sendable {
         probe = DiskProbe(directory)
         readCounters = directory.fileSystem.diskCounters(at: directory.path)
         state = Locked(State(health: DiskHealth(timeout: timeout)))
+        if let wait = threads.wait { directory.scheduler.beginPacing(timeSource, wait: wait) }
         directory.activity.setWatcher { [weak self] in self?.start() }
     }
 
@@ -76,6 +80,7 @@ final class DiskMonitor: Sendable {
             directory.activity.pace = .normal
             return false
         }
+        directory.scheduler.review(now: timeSource.monotonicNanoseconds(), readCounters)
         let sample = directory.activity.sample()
         let before = trouble
         let (startsProbe, mayRest) = state.withLock { observe(sample, &$0) }
@@ -83,6 +88,7 @@ final class DiskMonitor: Sendable {
         if trouble != before { announce(trouble, after: before) }
         guard mayRest else { return true }
         probe.close()
+        directory.scheduler.rest()
         return !directory.activity.rest()
     }
 

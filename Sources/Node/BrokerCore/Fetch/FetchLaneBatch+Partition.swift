@@ -281,7 +281,7 @@ extension FetchLaneBatch {
     }
 
     private func exceedsBackfillBudget(_ byteCount: Int, of log: PartitionLog) -> Bool {
-        let budget = log.directory.readBudget.responseByteCount(now: owner.core.lane.now)
+        let budget = ReadBudget.responseByteCount(in: log.directory, now: owner.core.lane.now)
         return fetch.backfillByteCount > 0 && fetch.backfillByteCount + byteCount > budget
     }
 

@@ -12,7 +12,7 @@ package struct ColdReader: Sendable {
     var submit: @Sendable (BlockingResource, @escaping @Sendable () -> Void) -> Bool = { _, _ in false }
     /// See `ReadBudget.trustNanoseconds`.
     var trustNanoseconds = ReadBudget.trustNanoseconds
-    /// Whether loads take the pauses of their budget. Simulations have no thread that could.
+    /// Whether loads take the pauses of their scheduler. Simulations have no thread that could.
     var takesPauses = true
 
     /// Each log directory has one read of fetches in flight, and one of look-ups.

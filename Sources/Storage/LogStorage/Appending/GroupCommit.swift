@@ -364,7 +364,7 @@ final class GroupCommit: AppendCompletionHandler {
 
     private func finishSync(_ ticket: SyncProgress.Ticket) {
         if ticket.purpose == .appends { isSyncAwaited = false }
-        if ticket.purpose == .creation { creationSyncs = nil } else { disk.noteSync(since: ticket.start) }
+        if ticket.purpose == .creation { creationSyncs = nil } else { disk.noteSync(ticket) }
         if let files = ticket.files {
             disk.heldFileCount -= files.count
             files.onSynced?()

@@ -59,5 +59,9 @@ final class LaneDisk {
     var now: UInt64 { timeSource.monotonicNanoseconds() }
 
     /// Records the duration of a finished sync in `times`.
-    func noteSync(since start: UInt64) { times.record(Int(now - start), row: 0) }
+    func noteSync(_ ticket: SyncProgress.Ticket) {
+        let time = now - ticket.start
+        times.record(Int(time), row: 0)
+        if ticket.purpose == .appends { directory.scheduler.noteWait(nanoseconds: time) }
+    }
 }

@@ -90,6 +90,7 @@ struct BatchReader: ~Copyable {
         if needed > buffer.byteCount { buffer = IOBuffer(byteCount: needed) }
         let count = Int(min(Int64(buffer.byteCount), byteCount - position))
         try gate.admit(count)
+        gate.scheduler.prepare(position..<position + Int64(count), of: file, for: .compaction)
         do {
             windowByteCount = try file.read(into: buffer, 0..<count, at: position)
         } catch {

@@ -17,6 +17,7 @@ struct CleanedSegmentWriter: ~Copyable {
     private let transactionIndex: TransactionIndex
     private let buffer: IOBuffer
     private var bufferedByteCount = 0
+    private var unsyncedByteCount = 0
     private(set) var writtenByteCount: Int64 = 0
     private var byteCountSinceIndexEntry = 0
     private(set) var largestTimestamp: TimestampOffset?
@@ -126,6 +127,8 @@ struct CleanedSegmentWriter: ~Copyable {
         try gate.admit(bufferedByteCount)
         do {
             try file?.write([BufferSlice(buffer, 0..<bufferedByteCount)], at: writtenByteCount)
+            unsyncedByteCount += bufferedByteCount
+            if let file { try gate.scheduler.writeBack(&unsyncedByteCount, of: file, for: .compaction) }
         } catch {
             throw Self.failure(error, plan)
         }

@@ -17,6 +17,7 @@ public final class CleaningCancellation: Sendable {
 struct CleaningGate: Sendable {
     let cancellation: CleaningCancellation
     let throttle: DiskThrottle
+    let scheduler: DiskScheduler
 
     /// Returns when `byteCount` bytes may be read or written.
     func admit(_ byteCount: Int) throws(CleaningError) {

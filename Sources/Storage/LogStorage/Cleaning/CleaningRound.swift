@@ -41,7 +41,8 @@ public final class CleaningRound {
         self.plan = plan
         self.configuration = configuration
         hasher = KeyHasher(secret: secret)
-        gate = CleaningGate(cancellation: plan.cancellation, throttle: throttle)
+        gate = CleaningGate(
+            cancellation: plan.cancellation, throttle: throttle, scheduler: plan.directory.scheduler)
         decompressor = Decompressor(maximumByteCount: configuration.maximumDecompressedByteCount)
     }
 

@@ -19,8 +19,8 @@ public final class LogDirectory: @unchecked Sendable {
     /// Created by `init`, so threads only read it.
     public private(set) lazy var strays = StrayFolders(self, timeSource)
     private let timeSource: (any TimeSource)?
-    /// Limits reads of uncached records while the directory takes appends.
-    public let readBudget = ReadBudget()
+    /// Shares the disk among appends and other work.
+    public let scheduler: DiskScheduler
     /// The requests that are under way, and whether the disk keeps up with them.
     public let activity = DiskActivity()
     /// The damaged files that were found here, and their repairs.
@@ -90,6 +90,7 @@ public final class LogDirectory: @unchecked Sendable {
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
         self.fileBudget = fileBudget
+        scheduler = DiskScheduler(activity)
         removedFiles = RemovedFiles(directoryPath: path, fileSystem: fileSystem)
         ledger = DamageLedger(logger, timeSource)
         self.timeSource = timeSource
@@ -180,7 +181,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// Throws if the directory is offline or has too little free space for appends.
     /// - Parameter usesReserve: see `LogConfiguration.usesReserve`.
     func checkAcceptsAppends(usingReserve usesReserve: Bool) throws(LogError) {
-        readBudget.noteAppend()
+        scheduler.noteAppend()
         guard hasTrouble else { return }
         let (failure, room) = state.withLock { ($0.failure, $0.room) }
         if let failure {

@@ -13,6 +13,10 @@ public struct LogDirectoryStatus: Sendable, Equatable {
     public let reserveByteCount: Int64
     /// Appends rejected since the start because the directory was full or offline.
     public let rejectedAppendCount: Int
+    /// Nil if the kernel does not list the device.
+    public var use: DiskUse?
+    /// The bytes of each `BackgroundWork` so far, by its raw value.
+    public var workByteCounts: [Int] = []
 }
 
 extension LogStore {
@@ -32,7 +36,8 @@ extension LogStore {
                 pace: directory.activity.pace, availableByteCount: space?.available,
                 totalByteCount: space?.total,
                 reserveByteCount: directory.reserveByteCount,
-                rejectedAppendCount: directory.rejectedAppendCount)
+                rejectedAppendCount: directory.rejectedAppendCount, use: directory.scheduler.use,
+                workByteCounts: directory.scheduler.byteCounts)
         }
     }
 }

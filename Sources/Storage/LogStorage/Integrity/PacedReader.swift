@@ -4,17 +4,17 @@ internal import SystemIO
 /// Reads a segment for a check or a repair. Unreadable pages come back as zeros, so that a scan can go on
 /// behind them.
 final class PacedReader {
-    /// Is called after each read with its size, and with the pause that `ReadBudget` asks for. Waits, and
+    /// Is called after each read with its size, and with the pause that `DiskScheduler` asks for. Waits, and
     /// returns false to cancel the work.
     typealias Pause = (_ byteCount: Int, _ nanoseconds: UInt64) -> Bool
 
     let file: any File
-    let buffer = IOBuffer.forJob(byteCount: Int(ReadBudget.sharedPieceByteCount))
+    let buffer = IOBuffer.forJob(byteCount: DiskScheduler.pieceByteCount)
     /// The error of an unreadable page.
     private(set) var failure: IOError?
     /// Below this position the bytes are read from the disk even if they are cached.
     var uncachedEnd: Int64 = 0
-    private let pace: (budget: ReadBudget, timeSource: any TimeSource, pause: Pause)?
+    private let pace: (scheduler: DiskScheduler, timeSource: any TimeSource, pause: Pause)?
 
     private static let pageByteCount: Int64 = 4096
 
@@ -24,14 +24,14 @@ final class PacedReader {
         pace = nil
     }
 
-    init(_ file: any File, _ budget: ReadBudget, _ timeSource: any TimeSource, pause: @escaping Pause) {
+    init(_ file: any File, _ scheduler: DiskScheduler, _ timeSource: any TimeSource, pause: @escaping Pause) {
         self.file = file
-        pace = (budget, timeSource, pause)
+        pace = (scheduler, timeSource, pause)
     }
 
     /// As `File.read`. Leaves the page cache as it was, so that recent records are not evicted.
     func read(into buffer: IOBuffer, _ range: Range<Int>, at position: Int64) throws(IOError) -> Int {
-        guard let (budget, timeSource, pause) = pace, !range.isEmpty else {
+        guard let (scheduler, timeSource, pause) = pace, !range.isEmpty else {
             return try readPages(into: buffer, range, at: position)
         }
         let piece = position..<position + Int64(range.count)
@@ -40,7 +40,8 @@ final class PacedReader {
         if wasCached, piece.upperBound <= uncachedEnd { file.advise(.dontNeed, piece) }
         let count = try readPages(into: buffer, range, at: position)
         if !wasCached, piece.upperBound <= uncachedEnd { file.advise(.dontNeed, piece) }
-        let rest = budget.isShared(now: start) ? ReadBudget.pause(after: start, timeSource) : 0
+        let rest = scheduler.pause(
+            after: .scrub, byteCount: count, start: start, now: timeSource.monotonicNanoseconds())
         guard pause(count, rest) else { throw IOError(.read, file.path, .canceled) }
         return count
     }

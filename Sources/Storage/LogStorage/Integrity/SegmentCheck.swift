@@ -240,7 +240,7 @@ struct SegmentSource {
     }
 
     func reader(_ file: any File, _ pause: @escaping PacedReader.Pause) -> PacedReader {
-        PacedReader(file, place.directory.readBudget, timeSource, pause: pause)
+        PacedReader(file, place.directory.scheduler, timeSource, pause: pause)
     }
 
     func openTransactions(_ pause: @escaping PacedReader.Pause) throws(IOError)

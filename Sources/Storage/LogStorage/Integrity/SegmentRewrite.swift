@@ -109,7 +109,8 @@ public final class SegmentRewrite: @unchecked Sendable {
         let (file, lossOfName) = try source.open()
         if try lossOfName != nil || file?.byteCount() != source.byteCount { keepsLogFile = false }
         try admit(1)
-        let gate = CleaningGate(cancellation: plan.cancellation, throttle: throttle)
+        let gate = CleaningGate(
+            cancellation: plan.cancellation, throttle: throttle, scheduler: plan.directory.scheduler)
         output = Output(
             try .create(
                 plan, baseOffset: nextOffset, bufferByteCount: Self.bufferByteCount, gate: gate,

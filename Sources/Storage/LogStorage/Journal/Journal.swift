@@ -412,6 +412,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         change(schedules: false) {
             let now = runner.now
             writeTimes.record(Int(now - frame.start), row: 0)
+            directory.scheduler.noteWait(nanoseconds: now - frame.start)
             frames.finish(frame, now: now)
             if frames.isBroken { drain() } else { finishCheckpoint() }
         }

@@ -38,12 +38,16 @@ final class JournaledLog {
     private var unsyncedByteCount = 0
     /// Whether the last sync of the segment was large. The next one probably is too, so nothing is copied.
     private var isBulk = false
+    private var rate: AppendRate
+    private let scheduler: DiskScheduler
 
     init(_ journal: LaneJournal, _ partition: TopicPartition, _ topicID: TopicID) {
         self.journal = journal
         member = journal.member
         self.partition = partition
         self.topicID = topicID
+        scheduler = journal.directory.scheduler
+        rate = AppendRate(number: topicID.rawValue.low &+ UInt64(truncatingIfNeeded: partition.partition))
     }
 
     // MARK: Appends
@@ -51,7 +55,9 @@ final class JournaledLog {
     /// The size of an entry without its batches.
     var headerByteCount: Int { JournalFormat.entryHeaderByteCount + partition.topic.utf8.count }
 
-    var takesEntries: Bool { journal.progress.state == .open && !isBulk && !isRevoking && !isSuspended }
+    var takesEntries: Bool {
+        journal.progress.state == .open && !isBulk && !rate.bypassesJournal && !isRevoking && !isSuspended
+    }
 
     /// Copies batches into the journal's next frame.
     /// - Returns: false if the log has to sync its segment instead.
@@ -71,6 +77,7 @@ final class JournaledLog {
         frameByteCount = byteCount
         endOffset = extent.endOffset
         unsyncedByteCount += extent.byteCount
+        rate.add(extent.byteCount, scheduler)
         return true
     }
 
@@ -91,6 +98,7 @@ final class JournaledLog {
         let journal = self.journal
         isBulk = stagedByteCount(journal) + byteCount > journal.shared.options.bulkByteCount
         unsyncedByteCount = 0
+        rate.add(byteCount, scheduler)
         let state = journal.progress.state
         if !isBulk, state == .absent || state == .creating { journal.shared.noteSmallSync() }
     }

@@ -119,14 +119,17 @@ public final class DiskRead: @unchecked Sendable {
         for segment in segments { segment.cache.trust(part, access) }
     }
 
-    /// Reads from the disk within the directory's `ReadBudget`.
+    /// Reads from the disk as its `DiskScheduler` allows.
     /// - Parameter pause: waits for that many nanoseconds; returns false to cancel the rest.
     public func run(_ timeSource: any TimeSource, pause: (UInt64) -> Bool) -> Outcome {
         var outcome = Outcome()
         do throws(IOError) {
             for step in steps where pause(0) {
                 guard let (file, ranges) = try prepare(step) else { continue }
-                for range in ranges { try load(range, of: file, timeSource, pause, &outcome) }
+                for range in ranges {
+                    try directory.scheduler.load(
+                        range, of: file, for: .backlog, timeSource, wait: pause, &outcome)
+                }
             }
         } catch {
             outcome.failure = error
@@ -158,24 +161,6 @@ public final class DiskRead: @unchecked Sendable {
         } catch {
             if error.errno == .noSuchFile || error.meansNoHandle { return nil }
             throw error
-        }
-    }
-
-    private func load(
-        _ range: Range<Int64>, of file: any File, _ timeSource: any TimeSource, _ pause: (UInt64) -> Bool,
-        _ outcome: inout Outcome
-    ) throws(IOError) {
-        var position = range.lowerBound
-        while position < range.upperBound {
-            let start = timeSource.monotonicNanoseconds()
-            let isShared = directory.readBudget.isShared(now: start)
-            let size = isShared ? ReadBudget.sharedPieceByteCount : ReadBudget.idlePieceByteCount
-            let piece = position..<min(position + size, range.upperBound)
-            position = piece.upperBound
-            if file.isCached(piece) { continue }
-            if try !file.loadIntoCache(piece) { outcome.wasEvicted = true }
-            outcome.byteCount += piece.count
-            guard pause(isShared ? ReadBudget.pause(after: start, timeSource) : 0) else { return }
         }
     }
 }

@@ -216,7 +216,7 @@ extension PartitionLog {
 
     /// The size limit for a slice of records that were loaded from the disk.
     private func backfillByteCount(_ access: DiskAccess) -> Int {
-        min(directory.readBudget.responseByteCount(now: access.now), ReadBudget.largestSliceByteCount)
+        min(ReadBudget.responseByteCount(in: directory, now: access.now), ReadBudget.largestSliceByteCount)
     }
 
     /// Verifies the batches that a read from `offset` up to the file position `limit` passes. Returns the

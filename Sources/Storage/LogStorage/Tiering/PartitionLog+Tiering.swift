@@ -97,7 +97,7 @@ extension PartitionLog {
             createdMilliseconds: segment.createdMilliseconds,
             abortedTransactions: aborted,
             producers: producers.entries.compactMap { $0.state(before: end) },
-            mayEndEarly: segment.health.mayEndEarly)
+            mayEndEarly: segment.health.mayEndEarly, scheduler: directory.scheduler)
     }
 }
 

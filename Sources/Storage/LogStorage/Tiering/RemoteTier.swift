@@ -69,7 +69,8 @@ public struct ClosedSegment: Sendable {
     /// What a replica that begins after the segment has to know of producers.
     public let producers: [ProducerEntry]
     /// Whether Kafka's compaction may have removed the last batches.
-    var mayEndEarly = true
+    let mayEndEarly: Bool
+    let scheduler: DiskScheduler
 
     /// Reads all batches, and verifies their checksums and the order of their offsets.
     public func forEachBatch(_ body: (RecordBatchHeader, BufferSlice) -> Void) throws(LogError) {
@@ -80,7 +81,13 @@ public struct ClosedSegment: Sendable {
                 file: file, from: 0, segmentBaseOffset: offsets.lowerBound,
                 order: OffsetOrder(from: offsets.lowerBound, to: offsets.upperBound), buffer: buffer)
             var end = offsets.lowerBound
+            var loadedEnd: Int64 = 0
             while scanner.position < byteCount {
+                if loadedEnd < min(scanner.position + Int64(2 * buffer.byteCount), byteCount) {
+                    let next = min(scanner.position + Int64(4 * buffer.byteCount), byteCount)
+                    scheduler.prepare(loadedEnd..<next, of: file, for: .upload)
+                    loadedEnd = next
+                }
                 switch try scanner.next() {
                 case .batch(let header, let position):
                     end = header.nextOffset
