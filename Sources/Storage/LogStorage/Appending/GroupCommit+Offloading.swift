@@ -11,6 +11,8 @@ struct OffloadedWrite {
     let sliceCount: Int
     let extent: SegmentExtent
     let start: UInt64
+    /// The bytes that waited for the disk at the start, with its own.
+    let queuedByteCount: Int
     var hasEnded = false
 }
 
@@ -19,6 +21,8 @@ struct OffloadedWrite {
 extension GroupCommit {
     /// A write to the page cache that takes longer is not merely throttled: the kernel pauses for 200 ms.
     private static let overdueNanoseconds: UInt64 = 500_000_000
+    /// A disk that works off its queue at 10 MB a second is only busy, and its producers wait.
+    private static let nanosecondsPerByte: UInt64 = 100
     /// Pending appends hold the memory of their requests, which the other disks need too.
     private static let congestedByteCount = 16 << 20
 
@@ -28,9 +32,10 @@ extension GroupCommit {
 
     /// Whether further appends would only pile up.
     var isCongested: Bool {
-        guard let start = offloaded?.start else { return false }
+        guard let write = offloaded else { return false }
+        let allowance = UInt64(clamping: write.queuedByteCount) * Self.nanosecondsPerByte
         return disk.directory.offloadedByteCount.load(ordering: .relaxed) > Self.congestedByteCount
-            && disk.now - start > Self.overdueNanoseconds
+            && disk.now - write.start > Self.overdueNanoseconds + allowance
     }
 
     /// Brings this log's part of `LogDirectory.offloadedByteCount` up to date.
@@ -47,7 +52,8 @@ extension GroupCommit {
         invariant(position + Int64(tail.byteCount) == extent.position, "an append does not follow the tail")
         let job = OffloadedJob { () throws(IOError) in try file.write(slices, at: position) }
         offloaded = OffloadedWrite(
-            job: job, token: token, sliceCount: batches.count, extent: extent, start: disk.now)
+            job: job, token: token, sliceCount: batches.count, extent: extent, start: disk.now,
+            queuedByteCount: disk.directory.offloadedByteCount.load(ordering: .relaxed) + extent.byteCount)
         disk.jobCount += 1
         countOffloadedBytes()
         queue?.perform(job, on: file, token, self)
