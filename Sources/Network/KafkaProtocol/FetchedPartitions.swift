@@ -30,6 +30,8 @@ public struct FetchedPartitions: ResponseMessage {
         public var token: Int?
         /// Of the record batches.
         public var byteCount = 0
+        /// How many of `idlePartitions` follow it, in the same topic.
+        public var idleCount = 0
 
         public init(topic: String, topicID: TopicID, index: Int32) {
             self.topic = topic
@@ -37,12 +39,36 @@ public struct FetchedPartitions: ResponseMessage {
             self.index = index
         }
 
+        /// The full form of an idle partition, which the first one of each topic needs.
+        @inline(__always)
+        public init(_ idle: IdlePartition, topic: String, topicID: TopicID) {
+            self.init(topic: topic, topicID: topicID, index: idle.index)
+            highWatermark = idle.highWatermark
+            lastStableOffset = idle.lastStableOffset
+            logStartOffset = idle.logStartOffset
+            if idle.listsAborted { abortedTransactions = [] }
+        }
+
         fileprivate func isInTopic(of other: Partition) -> Bool {
             topicID == other.topicID && topic == other.topic
         }
     }
 
+    /// A partition without records or an error. It holds no references, so thousands of them are cheap.
+    public struct IdlePartition: Equatable, Sendable {
+        public let index: Int32
+        public var highWatermark = Offset(-1)
+        public var lastStableOffset = Offset(-1)
+        public var logStartOffset = Offset(-1)
+        /// Whether its aborted transactions are an empty list instead of null.
+        public var listsAborted = false
+
+        public init(index: Int32) { self.index = index }
+    }
+
     public var sessionID: Int32
+    /// See `Partition.idleCount`.
+    public var idlePartitions: [IdlePartition] = []
     /// Those of one topic next to each other.
     public var partitions: [Partition] = []
     /// Addresses of the leaders in `currentLeader`.
@@ -86,14 +112,24 @@ public struct FetchedPartitions: ResponseMessage {
         var topicCount = 0
         for number in partitions.indices where begins(number, partitions) { topicCount += 1 }
         try writer.length(topicCount, "responses")
-        var next = 0
+        var (next, idle) = (0, 0)
         while next < partitions.count {
             let first = next
             repeat { next += 1 } while next < partitions.count && !begins(next, partitions)
             if version <= 12 { try writer.string(partitions[first].topic, "topic") }
             if version >= 13 { writer.uuid(partitions[first].topicID.rawValue) }
-            try writer.length(next - first, "partitions")
-            for number in first..<next { try encode(partitions[number], to: &writer) }
+            var count = next - first
+            if !idlePartitions.isEmpty {
+                for number in first..<next { count += partitions[number].idleCount }
+            }
+            try writer.length(count, "partitions")
+            for number in first..<next {
+                try encode(partitions[number], to: &writer)
+                if idlePartitions.isEmpty { continue }
+                let end = idle + partitions[number].idleCount
+                try encodeIdle(idle..<end, to: &writer)
+                idle = end
+            }
             if writer.isFlexible { writer.noTaggedFields() }
         }
         if !writer.isFlexible { return }
@@ -104,6 +140,12 @@ public struct FetchedPartitions: ResponseMessage {
             writer.endTag(&tags)
         }
         try writer.endTaggedFields(&tags)
+    }
+
+    private func encodeIdle(_ numbers: Range<Int>, to writer: inout MessageWriter) throws(ProtocolError) {
+        for idle in idlePartitions[numbers] {
+            try encode(Partition(idle, topic: "", topicID: .none), to: &writer)
+        }
     }
 
     private func begins(_ number: Int, _ partitions: borrowing Span<Partition>) -> Bool {

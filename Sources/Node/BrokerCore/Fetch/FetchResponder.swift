@@ -70,7 +70,7 @@ final class FetchResponder {
         _ options: FetchOptions
     ) {
         session?.remembered?.appendIdle(
-            before: item, to: &response.partitions, wantsAborted: options.wantsAborted)
+            before: item, to: &response, wantsAborted: options.wantsAborted)
     }
 
     /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A

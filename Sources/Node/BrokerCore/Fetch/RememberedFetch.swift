@@ -127,17 +127,25 @@ final class RememberedFetch {
     }
 
     /// Appends the idle partitions that the request has before `item`, or before its end if that is nil.
-    func appendIdle(before item: FetchItem?, to told: inout [FetchedPartitions.Partition], wantsAborted: Bool)
-    {
-        for next in told.count..<(item.map(rank) ?? order.count) {
+    func appendIdle(before item: FetchItem?, to response: inout FetchedPartitions, wantsAborted: Bool) {
+        let (entries, order) = (entries, order)
+        response.idlePartitions.reserveCapacity(order.count)
+        for next in response.partitions.count
+            + response.idlePartitions.count..<(item.map(rank) ?? order.count)
+        {
             let entry = entries[order[next]]
-            var idle = FetchedPartitions.Partition(
-                topic: topics[entry.topic].name, topicID: topics[entry.topic].id, index: entry.partition)
+            var idle = FetchedPartitions.IdlePartition(index: entry.partition)
             idle.highWatermark = entry.highWatermark
             idle.lastStableOffset = entry.lastStableOffset
             idle.logStartOffset = entry.logStartOffset
-            if wantsAborted { idle.abortedTransactions = [] }
-            told.append(idle)
+            idle.listsAborted = wantsAborted
+            if next > 0, entries[order[next - 1]].topic == entry.topic {
+                response.idlePartitions.append(idle)
+                response.partitions[response.partitions.count - 1].idleCount += 1
+            } else {
+                let (name, id) = topics[entry.topic]
+                response.partitions.append(.init(idle, topic: name, topicID: id))
+            }
         }
     }
 
