@@ -75,7 +75,7 @@ struct DiskSchedulerTests {
         #expect(device.scheduler.use?.reachedLimits == [.requests])
     }
 
-    /// The window after ten seconds, on a disk where appends wait behind all that exceeds `parallelByteCount`.
+    /// The window after ten seconds, if appends wait behind all that exceeds `parallelByteCount`.
     private func window(parallelByteCount: Int, _ kinds: [BackgroundWork] = [.backlog]) -> BackgroundWindow {
         var (window, waits) = (BackgroundWindow(), AppendWaits())
         for now in stride(from: UInt64(1_000_000_000), through: 11_000_000_000, by: 10_000_000) {
@@ -105,11 +105,9 @@ struct DiskSchedulerTests {
     @Test(
         "a download is synced in pieces beside appends, and not at all otherwise", arguments: [false, true])
     func downloads(hasAppends: Bool) throws {
-        let (disk, scheduler, pauseCount) = (SimulatedDisk(), DiskScheduler(DiskActivity()), Locked(0))
-        scheduler.beginPacing(disk.clock) { _ in
-            pauseCount.withLock { $0 += 1 }
-            return true
-        }
+        let trace = OperationTrace()
+        let (disk, scheduler) = (SimulatedDisk(trace: trace), DiskScheduler(DiskActivity()))
+        scheduler.beginPacing(disk.clock) { _ in true }
         if hasAppends { scheduler.noteAppend() }
         let bytes = (0..<600_000).map { UInt8($0 % 251) }
         let file = try disk.mount().open("/chunk", .createNew)
@@ -117,7 +115,7 @@ struct DiskSchedulerTests {
         let buffer = IOBuffer(byteCount: bytes.count)
         let count = try file.read(into: buffer, 0..<bytes.count, at: 0)
         #expect([UInt8](copying: buffer.bytes(0..<count)) == Array(bytes[7...]))
-        #expect(pauseCount.withLock { $0 } == (hasAppends ? 3 : 0))
+        #expect(trace.entries.count { $0.operation == .sync } == (hasAppends ? 3 : 0))
     }
 
     @Test("a log that leaves the journal and returns keeps all records in a power failure")

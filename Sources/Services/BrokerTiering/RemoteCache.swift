@@ -54,7 +54,9 @@ final class RemoteCache: Sendable {
 
     /// On a worker: writes batches to a new file.
     func makeFile(_ batches: BufferSlice, _ logs: LogStore, nodeID: Int32) throws(IOError) -> any File {
-        let home = (logs.onlineDirectories.first ?? logs.directories[0]).directory
+        let online = logs.onlineDirectories.map(\.directory)
+        let home =
+            online.first { $0.activity.pace == .normal } ?? online.first ?? logs.directories[0].directory
         let (fileSystem, folder) = (home.fileSystem, directory ?? home.path)
         let path = "\(folder)/.dmq_remotecache_\(nodeID)"
         if directory != nil { try fileSystem.createDirectory(folder) }

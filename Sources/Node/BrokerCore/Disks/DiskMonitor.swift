@@ -78,6 +78,7 @@ final class DiskMonitor: Sendable {
     private func look() -> Bool {
         guard directory.failure == nil else {
             directory.activity.pace = .normal
+            directory.scheduler.rest()
             return false
         }
         directory.scheduler.review(now: timeSource.monotonicNanoseconds(), readCounters)

@@ -145,6 +145,9 @@ struct CleanedSegmentWriter: ~Copyable {
             digests.offsets = offsetIndex.extending(IndexDigest(), upTo: .max)
             digests.times = timeIndex.extending(IndexDigest(), upTo: .max)
             digests.transactions = transactionIndex.extending(IndexDigest(), upTo: .max)
+            if let file {
+                try gate.scheduler.writeBack(&unsyncedByteCount, of: file, for: .compaction, isLast: true)
+            }
             try file?.sync(.full)
             try offsetIndex.seal()
             try timeIndex.seal()

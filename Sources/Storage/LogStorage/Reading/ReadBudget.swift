@@ -1,5 +1,5 @@
-/// The share of the page cache and of lanes that reads of uncached records may use. `DiskScheduler` shares the
-/// disk.
+/// The share of the page cache and of lanes that reads of uncached records may use. `DiskScheduler` shares
+/// the disk.
 public enum ReadBudget {
     // MARK: Lanes
 

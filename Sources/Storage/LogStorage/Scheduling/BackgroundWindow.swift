@@ -16,7 +16,6 @@ public enum BackgroundWork: Int, CaseIterable, Sendable {
 struct AppendWaits {
     var count = 0
     var nanoseconds: UInt64 = 0
-    var leastNanoseconds = UInt64.max
 
     /// The mean in seconds; nil if there was no wait.
     func mean(since earlier: AppendWaits) -> Double? {
@@ -25,8 +24,8 @@ struct AppendWaits {
     }
 }
 
-/// How many bytes of `BackgroundWork` may be in flight on average beside appends. Like the congestion window of a
-/// connection, it grows until appends wait clearly longer than without that work. Times are monotonic
+/// How many bytes of `BackgroundWork` may be in flight on average beside appends. Like the congestion window
+/// of a connection, it grows until appends wait clearly longer than without that work. Times are monotonic
 /// nanoseconds.
 struct BackgroundWindow {
     private(set) var byteCount = BackgroundWindow.smallestByteCount

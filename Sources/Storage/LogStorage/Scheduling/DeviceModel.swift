@@ -25,6 +25,8 @@ struct DeviceModel {
     private(set) var use: DiskUse?
     /// Logs that append more bytes a second than this bypass the journal; nil while all use it.
     private(set) var directRate: Double?
+    /// How long appends wait without a queue, in seconds.
+    private var leastWait = Double.infinity
     private var queuedRoundCount = 0
     private var counters: DiskCounters?
     private var waits = AppendWaits()
@@ -35,6 +37,15 @@ struct DeviceModel {
     private static let smallestSyncByteCount = 20_480.0
     /// The factors for `directRate`, and for the capacities, which fall when a volume's credits are spent.
     private static let steps = (more: 0.9, fewer: 1.03, decay: 0.999)
+
+    /// Takes the shortest wait of a round. A sync that had nothing to write must not count forever.
+    mutating func noteLeastWait(_ wait: Double) {
+        if wait < leastWait {
+            leastWait = leastWait.isFinite ? max(wait, leastWait / 2) : wait
+        } else if queuedRoundCount == 0 {
+            leastWait = min(wait, leastWait * 1.01)
+        }
+    }
 
     /// Ends a round that has lasted `seconds`.
     /// - Parameter busiestRate: the highest `AppendRate` that a log has reported in it.
@@ -48,7 +59,7 @@ struct DeviceModel {
         // The kernel counts the busy time in lumps while requests are slow.
         let isBusy =
             Double(busy.subtractingSaturated(oldBusy)) >= (queuedRoundCount > 0 ? 500 : 900) * seconds
-        let isSlow = wait ?? 0 >= 3 * Double(total.leastNanoseconds) / 1e9 + 0.002
+        let isSlow = wait ?? 0 >= 3 * leastWait + 0.002
         queuedRoundCount = isBusy && isSlow ? queuedRoundCount + 1 : 0
         let use = measure(
             bytes: Double(new.byteCount.subtractingSaturated(old.byteCount)) / seconds,

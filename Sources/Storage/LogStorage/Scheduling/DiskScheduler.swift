@@ -76,8 +76,7 @@ public final class DiskScheduler: Sendable {
     private var waits: AppendWaits {
         AppendWaits(
             count: reports.waitCount.load(ordering: .relaxed),
-            nanoseconds: reports.waitNanoseconds.load(ordering: .relaxed),
-            leastNanoseconds: reports.leastNanoseconds.load(ordering: .relaxed))
+            nanoseconds: reports.waitNanoseconds.load(ordering: .relaxed))
     }
 
     var roundStart: UInt64 { lastReview.load(ordering: .relaxed) }
@@ -97,8 +96,10 @@ public final class DiskScheduler: Sendable {
         guard now >= roundStart + Self.shortestRoundNanoseconds else { return }
         let (counters, seconds) = (readCounters(), Double(now - roundStart) / 1e9)
         let busiestRate = Double(reports.busiestRate.exchange(0, ordering: .relaxed))
+        let leastWait = reports.leastNanoseconds.exchange(.max, ordering: .relaxed)
         let rate: Double? = state.withLock {
             $0.window.update(waits, now: now)
+            if leastWait < .max { $0.device.noteLeastWait(Double(leastWait) / 1e9) }
             $0.device.update(counters, waits, seconds: seconds, busiestRate: busiestRate)
             return $0.device.directRate
         }
@@ -126,8 +127,8 @@ public final class DiskScheduler: Sendable {
         return state.withLock {
             $0.byteCounts[work.rawValue] += byteCount
             guard isShared else { return 0 }
-            $0.window.update(waits, now: now)
             $0.window.noteRequest(of: work, now: now)
+            $0.window.update(waits, now: now)
             let factor = max(Double(byteCount) / Double($0.window.share(of: work, now: now)) - 1, 0)
             return UInt64(min(Double(now &- start) * factor, Double(Self.longestPauseNanoseconds)))
         }
@@ -171,12 +172,12 @@ public final class DiskScheduler: Sendable {
         try? load(range, of: file, for: work, timeSource, wait: wait, &outcome)
     }
 
-    /// Syncs what a worker has written if that fills its share, so that it does not reach the disk in a burst.
+    /// Syncs what a worker has written if that fills its share, so that the disk gets no burst.
     /// - Parameter byteCount: the unsynced bytes; reset by a sync.
     func writeBack(_ byteCount: inout Int, of file: any File, for work: BackgroundWork, isLast: Bool = false)
         throws(IOError)
     {
-        guard let (timeSource, wait) = state.withLock({ $0.pacing }) else { return }
+        guard let (timeSource, wait) = state.withLock({ $0.pacing }), byteCount > 0, wait(0) else { return }
         let start = timeSource.monotonicNanoseconds()
         // Appends may begin at any time.
         let idleLimit = 4 * BackgroundWindow.largestByteCount
@@ -193,7 +194,8 @@ public final class DiskScheduler: Sendable {
     /// Fills a new file that needs no sync. Beside appends it is synced piece by piece all the same, because
     /// the kernel's write-back would take the whole disk.
     public func fill(_ file: any File, with bytes: BufferSlice, for work: BackgroundWork) throws(IOError) {
-        guard let now = state.withLock({ $0.pacing })?.timeSource.monotonicNanoseconds(), isShared(now: now)
+        guard let now = state.withLock({ $0.pacing })?.timeSource.monotonicNanoseconds(), isShared(now: now),
+            activity.pace == .normal
         else { return try file.write([bytes], at: 0) }
         try filling.withLock { () throws(IOError) in
             var unsynced = 0
