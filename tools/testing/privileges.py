@@ -14,6 +14,7 @@ _OPTIONAL: dict[str, tuple[tuple[str, ...], str]] = {
     "btrfs-progs": (("mkfs.btrfs",), "the journal's test on Btrfs"),
     "chromium": (("chromium",), "the tests of the web console"),
     "curl": (("curl",), "CommandTests, and system tests that call curl"),
+    "e2fsprogs": (("mkfs.ext4",), "the tests on limited volumes"),
     "eslint": (("eslint", "node"), "the linter of JavaScript, and tests that call Node.js"),
     "iproute2": (("ip",), "the tests that cut network links"),
     "kcat": (("kcat",), "CommandTests, and system tests that call kcat"),
@@ -22,6 +23,7 @@ _OPTIONAL: dict[str, tuple[tuple[str, ...], str]] = {
     "shellcheck": (("shellcheck",), "the linter of shell scripts"),
     "sqlite3": (("sqlite3",), "CommandTests"),
     "valgrind": (("valgrind",), "CommandTests"),
+    "xfsprogs": (("mkfs.xfs",), "the tests on limited volumes"),
 }
 
 

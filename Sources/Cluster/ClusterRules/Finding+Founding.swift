@@ -61,16 +61,17 @@ extension Finding {
         var finding = Finding(
             .votersOutdated, .broken, .quorum,
             "node \(node) has halted, because voters on older volumes have begun a second history, and this "
-                + "node and the quorum have different ones; records of its history may be missing in all topics",
+                + "node and the quorum have different ones; its records may be missing in all topics",
             remedy: "if the running voters are the restored ones, save new records with dmq backup, stop all "
                 + "nodes, and mount the later volumes; if they are lost, restore the snapshots again, "
                 + recovery(on: "node \(node)"),
             nodes: [node])
         finding.details = [
-            "if several nodes have halted, recover only the best one (see --dry-run); it needs the controller role",
+            "if several nodes have halted, recover only the best one (see --dry-run); it needs the "
+                + "controller role",
             "to keep the quorum's history instead, stop node \(node), move its log directories aside with "
-                + "metadata.log.dir, and start it again; this gives up its replicas, so first check that each "
-                + "partition has a leader on another node",
+                + "metadata.log.dir, and start it again; this gives up its replicas, so first check that "
+                + "each partition has a leader on another node",
         ]
         return finding
     }

@@ -6,6 +6,9 @@ public import RecordFormat
 
 /// The state of the Raft quorum, as far as this node knows it.
 extension Controller {
+    /// Hands the leadership to another voter, if this node is the leader. Call it before a shutdown.
+    public func resign() { quorum.resign() }
+
     /// The current Raft epoch, as far as this node knows.
     public var epoch: LeaderEpoch { quorum.epoch }
 

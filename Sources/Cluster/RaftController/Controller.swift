@@ -344,9 +344,6 @@ public final class Controller {
         }
     }
 
-    /// Hands the leadership to another voter, if this node is the leader. Call it before a shutdown.
-    public func resign() { quorum.resign() }
-
     /// Stops the controller and fails all waiting commands. The log is closed by its `LogManager`.
     public func stop() {
         state = .stopped

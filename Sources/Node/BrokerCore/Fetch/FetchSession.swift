@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Transport

@@ -16,7 +16,7 @@ internal import Glibc
 /// linked again. Requests wait in a backlog while as many are under way as the completion queue holds, so it
 /// cannot overflow.
 ///
-/// The kernel cancels a request for which it has no worker and cannot start one. The lane then does it itself.
+/// The kernel cancels a request for which it has no worker and cannot start one. The lane then does it.
 public final class RingAppendQueue: AppendQueue {
     /// How the bytes of a write get into the page cache.
     public enum WriteMethod: Sendable {
