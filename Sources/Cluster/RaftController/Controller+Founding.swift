@@ -43,7 +43,7 @@ extension Controller {
     /// may be that of another cluster.
     func readOrigin() {
         var (first, delta) = (committed, MetadataDelta())
-        let end = quorum.log.log.highWatermark
+        let end = max(quorum.log.log.highWatermark, endpoint.elections.endOffset)
         for _ in 0..<Self.maximumLeadingBatchCount where first.origin == nil && first.endOffset < end {
             // The regular replay reports an error.
             try? quorum.log.replay(into: &first, upTo: end, pausingAt: first.endOffset + 1, noting: &delta)

@@ -120,11 +120,11 @@ public final class QuorumEndpoint: QuorumMessenger {
             if other.contradicts(origin) {
                 return respond(QuorumWire.refusal(of: request, .inconsistentClusterID))
             }
-            if request.elections.contradicts(elections) {
-                let code: ErrorCode = driver.hasLeader ? Self.otherHistory : .inconsistentClusterID
-                return respond(QuorumWire.refusal(of: request, code))
-            }
             if origin == nil { driver.noteClusterExists() }
+        }
+        if request.elections.contradicts(elections) {
+            let code: ErrorCode = driver.hasLeader ? Self.otherHistory : .inconsistentClusterID
+            return respond(QuorumWire.refusal(of: request, code))
         }
         if case .beginQuorumEpoch(let body) = request { note(LeaderAddress(body, listener: listenerName)) }
         waiting[number] = Waiting(request: request, listener: listener, respond: respond)

@@ -20,8 +20,7 @@ extension QuorumRequest {
     }
 
     func naming(_ origin: ClusterOrigin?, _ elections: ElectionHistory) -> QuorumRequest {
-        guard let origin else { return self }
-        var fields = [ClusterOriginField.make(origin.number)]
+        var fields = origin.map { [ClusterOriginField.make($0.number)] } ?? []
         if let numbers = elections.numbers { fields.append(ElectionsField.make(numbers: numbers)) }
         switch self {
         case .vote(var body):
