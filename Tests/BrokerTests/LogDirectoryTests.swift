@@ -218,8 +218,8 @@ struct LogDirectoryTests {
         let paths = ["/one", "/two"].map { directory.path + $0 }
         let node = try TestNode([("num.partitions", "4")], in: directory, directories: paths)
         let client = try node.client()
-        #expect(try Set(move(client, paths[1], partitions: Array(0..<10_000))) == [.unknownTopicOrPartition])
-        #expect(try move(client, paths[1], partitions: [10_000]) == [.policyViolation])
+        #expect(try Set(move(client, paths[1], partitions: Array(0..<100_000))) == [.unknownTopicOrPartition])
+        #expect(try move(client, paths[1], partitions: [100_000]) == [.policyViolation])
         try client.metadata(["events"])
         for number: Int32 in 0..<4 {
             try client.produce("events", TestBatches.batch(count: 1), partition: number)

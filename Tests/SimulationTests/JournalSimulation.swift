@@ -140,6 +140,8 @@ final class JournalSimulation {
 
     /// A full disk has room again: the logs hold what they held, and go on without a restart.
     func resumeWithRoom() throws {
+        // An offloaded write may have failed without its log knowing yet.
+        for log in models.compactMap(\.log) where log.offloadsWrites { try? log.commit.drainWrites() }
         note("room again")
         disk.liftFaults()
         wasRefused = false

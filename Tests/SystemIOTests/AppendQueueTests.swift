@@ -91,7 +91,7 @@ struct AppendQueueTests {
     func names() throws {
         #expect(
             try QueueKind.allCases.map { try $0.make().name } == [
-                "io_uring", "io_uring", "io_uring", "epoll", "epoll",
+                "io_uring", "io_uring", "io_uring", "epoll", "epoll", "epoll",
             ])
     }
 

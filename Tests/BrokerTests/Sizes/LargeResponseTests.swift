@@ -55,8 +55,10 @@ import Testing
             $0.siblings.topicListings.listing($0.topicsEdition, version: 12) != nil
         }
         #expect(isKept?.first == true)
+        // A second request on one connection would wait for the clock, which stands still.
+        let other = try node.client()
         let laterWork = try node.countLaneWork {
-            topics = try client.ask(MetadataRequest(topics: nil), version: 12).topics
+            topics = try other.ask(MetadataRequest(topics: nil), version: 12).topics
         }
         #expect(laterWork < 600 && topics.count == 600)
     }
