@@ -1,7 +1,10 @@
 """`dmq.leader.rack` with real brokers in three racks."""
 
 import json
+import shutil
+import tempfile
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -17,8 +20,10 @@ UNKNOWN = "dmq.leader.rack names a rack that no broker has"
 class Racks(Cluster):
     """Node 1 is the only voter, so that the whole of rack c can stop."""
 
-    def __init__(self, system, settings, nodes):
-        super().__init__(system, {**QUICK, **settings}, voters=1)
+    def __init__(self, system, settings, nodes, folder=None):
+        super().__init__(system, {**QUICK, **settings}, voters=1, starts=False)
+        self.folder = folder or self.folder
+        self.start(1)
         self.start(*nodes)
 
     def settings_of(self, node):
@@ -93,9 +98,21 @@ def test_leaders_follow_the_rack_without_the_balancer(system):
     assert cluster.run("consume events -e").count("x" * 1000) == 200
 
 
+@pytest.fixture
+def roomy_disk(system):
+    """The balancer copies nothing onto a disk that is three quarters full, as the machine's may be."""
+    space = shutil.disk_usage(system.folder)
+    if space.free > 0.3 * space.total:
+        yield None
+        return
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        yield Path(folder)
+        system.close()
+
+
 @pytest.mark.seconds(10)
-def test_the_balancer_copies_into_the_rack_and_makes_up_for_it(system):
-    cluster = Racks(system, {"leader.imbalance.check.interval.seconds": 1}, [2, 3])
+def test_the_balancer_copies_into_the_rack_and_makes_up_for_it(system, roomy_disk):
+    cluster = Racks(system, {"leader.imbalance.check.interval.seconds": 1}, [2, 3], roomy_disk)
     cluster.run("topic create events -p 6 -r 2")
     cluster.run("topic create other -p 12 -r 3")
     cluster.fill(100)
