@@ -66,7 +66,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     /// fetches for a while, so numbers continue from fetch to fetch: all lower ones are finished.
     private let firstPart = Atomic(0)
     /// Without a session: the number of the first item, which items wait at their partitions, and the indexes
-    /// of those that were woken since the last survey.
+    /// of those that were woken since the last `FetchPass.survey`.
     private var watched: (firstPart: Int, items: [Bool], woken: [Int]) = (0, [], [])
     /// While `isWatching`: the indexes of the items that the next survey has to read.
     private var changed: [Int] = []

@@ -3,7 +3,7 @@ internal import KafkaProtocol
 internal import RecordFormat
 
 /// The last fetch of a consumer without a session. The differences to its next request drive a `FetchSession`
-/// that the client knows nothing of, and the idle partitions are answered from here.
+/// whose ID is never sent to the client. Idle partitions are answered with the offsets stored here.
 ///
 /// Requests are compared by partition, because clients change the order with each request.
 final class RememberedFetch {

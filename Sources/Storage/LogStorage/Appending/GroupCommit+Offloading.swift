@@ -105,7 +105,7 @@ extension PartitionLog {
     public var hasUnsyncedTail: Bool { !commit.tail.isEmpty && syncedEndOffset < writtenEndOffset }
 
     /// Throws while the disk does not answer and the lane has other disks to serve. A change may need a file
-    /// that the lane creates or cuts itself.
+    /// that the lane creates or truncates itself.
     func checkDiskAnswers() throws(LogError) {
         guard commit.offloadsWrites, directory.activity.isHangingNow || commit.isCongested else { return }
         throw .diskHangs(path: directory.path)

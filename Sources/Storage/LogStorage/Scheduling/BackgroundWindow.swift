@@ -25,7 +25,7 @@ struct AppendWaits {
 }
 
 /// How many bytes of `BackgroundWork` may be in flight on average beside appends. Like the congestion window
-/// of a connection, it grows until appends wait clearly longer than without that work. Times are monotonic
+/// of a connection, it grows until appends wait twice as long as without that work. Times are monotonic
 /// nanoseconds.
 struct BackgroundWindow {
     private(set) var byteCount = BackgroundWindow.smallestByteCount
