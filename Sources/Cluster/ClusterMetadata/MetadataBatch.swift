@@ -31,12 +31,18 @@ public enum MetadataBatch {
 
     /// Encodes metadata records as one batch. If the batch is appended to a log, the log overwrites
     /// `baseOffset` and `leaderEpoch`.
+    /// - Parameter version: the metadata version before the batch. A record that changes it applies to the
+    ///   later records, which may need the new fields.
     public static func encode(
         _ records: [MetadataRecord], version: MetadataVersion, timestamp: Timestamp,
         baseOffset: Offset = .zero, leaderEpoch: LeaderEpoch = .none
     ) throws(MetadataRecordError) -> [UInt8] {
         var builder = RecordBatchBuilder(baseOffset: baseOffset, partitionLeaderEpoch: leaderEpoch)
+        var version = version
         for record in records {
+            if case .featureLevel(let level) = record, level.name == MetadataVersion.featureName {
+                version = MetadataVersion(level.featureLevel)
+            }
             let value = try record.encoded(version)
             builder.append(timestamp: timestamp, key: nil, value: value.span.bytes)
         }

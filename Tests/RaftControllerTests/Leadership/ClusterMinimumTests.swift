@@ -43,6 +43,24 @@ struct ClusterMinimumTests {
         #expect(minimum(process.controller.image, .broker(1)) == nil)
     }
 
+    @Test("the batch that raises metadata.version can already name eligible leaders")
+    func eligibleInUpgrade() throws {
+        let fixture = ControllerFixture()
+        fixture.configuration.initialFeatures = .kafka39
+        let process = try fixture.start()
+        _ = try process.run(CreateTopics(topics: [.init(name: "a", partitionCount: 1)]))
+        _ = try process.run(FenceBroker(brokerID: 1))
+        let id = try #require(process.controller.image.topics["a"]).id
+        var change = PartitionChangeRecord(partitionID: 0, topicID: id, eligibleLeaderReplicas: [1])
+        change.inSyncReplicas = []
+        let levels = Self.upgrade.map {
+            MetadataRecord.feature($0.feature, level: $0.level, hasRackReads: false)
+        }
+        try process.run(WriteRecords(records: levels + [.partitionChange(change)]))
+        #expect(process.controller.image.topics[id]?.partitions[0].eligibleLeaders == [1])
+        #expect(try fixture.restart().controller.image.tracksEligibleLeaders)
+    }
+
     @Test("a cluster that has the feature from an earlier release gets the value from its next controller")
     func earlierRelease() throws {
         let fixture = ControllerFixture()
