@@ -142,6 +142,28 @@ struct ChangedFilesTests {
         }
     }
 
+    @Test(
+        "without an inventory, the indexes tell a segment that was cut from one that Kafka has compacted",
+        arguments: [0, 4], [false, true])
+    func earlyEnd(keptCount: Int, isCut: Bool) throws {
+        let node = try ReplicaFixture(count: 0, isOnlyCopy: true, isCompacted: true)
+        for _ in 0..<35 {
+            node.disk.clock.advance(milliseconds: 1)
+            try node.append(1)
+        }
+        node.stop()
+        try node.remove("/one/.dmq_inventory")
+        try node.put(node.files(node.segment(10)).mapValues { Array($0.prefix(keptCount * size)) })
+        let stem = String(node.segment(10).dropLast(3))
+        if !isCut { try node.put([stem + "index": [], stem + "timeindex": []]) }
+        // The second start has an inventory again.
+        for _ in 0..<2 {
+            try node.start()
+            #expect(try node.log.firstDamagedOffset == (isCut ? Offset(Int64(10 + keptCount)) : nil))
+            node.stop()
+        }
+    }
+
     @Test("without its inventory, the only copy of a log starts at its first segment")
     func removedInventory() throws {
         let node = try ReplicaFixture(count: 25, isOnlyCopy: true)

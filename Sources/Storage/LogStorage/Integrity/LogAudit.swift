@@ -96,7 +96,8 @@ struct LogAudit {
         let base = segment.baseOffset
         let record = records[base]
         segment.health.digests = record?.digests
-        segment.health.mayEndEarly = mayEndEarly(record, next: next) && !restored.contains(base)
+        let isCut = try lacksIndexedRecords(segment, next: next)
+        segment.health.mayEndEarly = mayEndEarly(record, next: next) && !restored.contains(base) && !isCut
         if record?.digests != nil { segment.knownLargestTimestamp = record?.largestTimestamp }
         let isDoubted = record?.isDamaged == true || opening.doubtedSegments.contains(base)
         // After a crash, the segment with the recovery point may have changed since its record.
@@ -105,7 +106,7 @@ struct LogAudit {
             record.map {
                 isSettled && ($0.byteCount != segment.byteCount || $0.endOffset != next ?? recoveryPoint)
             } ?? false
-        if let next, restored.contains(base) || next <= recoveryPoint && (isDoubted || differs) {
+        if let next, isCut || restored.contains(base) || next <= recoveryPoint && (isDoubted || differs) {
             let faults = try survey(base..<next, mayEndEarly: segment.health.mayEndEarly).faults
             if faults.contains(where: { !$0.offsets.isEmpty }) {
                 segment.health.faults = faults
@@ -146,6 +147,23 @@ struct LogAudit {
         }
         if let record, record.endOffset == next { return record.mayEndEarly }
         return inventory.segments.contains { $0.endOffset == next && $0.mayEndEarly }
+    }
+
+    /// Whether the indexes of a synced segment name an offset after its last batch. Without an inventory,
+    /// only they can tell a file that was cut from one whose last records Kafka's compaction has removed.
+    private func lacksIndexedRecords(_ segment: LogSegment, next: Offset?) throws(IOError) -> Bool {
+        guard inventory == nil, let next, next <= recoveryPoint,
+            opening.configuration.cleanupPolicy.contains(.compact) || mayEndEarly(nil, next: next)
+        else { return false }
+        let base = segment.baseOffset
+        let indexes = try StoredIndexes(place, base)
+        guard let last = indexes.lastOffset(below: next) else { return false }
+        let reader = PacedReader(try place.fileSystem.open(segment.filePath, .read))
+        var tail = try SegmentSurvey(salvaging: reader, of: base, from: indexes.lastPosition)
+        try tail.finish { _ in true }
+        // The index may be what is damaged, so the whole segment has to confirm it.
+        if tail.nextOffset > last { return false }
+        return try survey(base..<next, mayEndEarly: true).nextOffset <= last
     }
 
     /// Whether the segment is known to have had a batch that reaches the next segment.

@@ -52,6 +52,17 @@ struct StoredIndexes {
             transactions: IndexDigest(of: contents[.transactionIndex] ?? []))
     }
 
+    /// The position in the last entry of the offset index.
+    var lastPosition: Int64 { max(offsets.last?.position ?? 0, 0) }
+
+    /// The highest offset below `end` in the last entries of the sparse indexes. Zeros are unused space.
+    func lastOffset(below end: Offset) -> Offset? {
+        let last: [Offset?] = [
+            offsets.last { $0.position > 0 }?.offset, times.last { $0.timestamp > Timestamp(0) }?.offset,
+        ]
+        return last.compactMap { $0 }.filter { $0 < end }.max()
+    }
+
     /// For `SegmentSurvey.isIndexed`. The set is made on demand, because intact segments do not need it.
     var isIndexed: (Int64) -> Bool {
         var positions: Set<Int64>?
@@ -70,7 +81,7 @@ struct StoredIndexes {
             if offsets[matchedOffsetCount].offset != header.lastOffset { isExact = false }
             matchedOffsetCount += 1
         }
-        unindexedByteCount = position - (offsets.last?.position ?? 0)
+        unindexedByteCount = position - lastPosition
         if matchedTimeCount < times.count, times[matchedTimeCount].offset <= header.lastOffset,
             times[matchedTimeCount].timestamp == header.maxTimestamp
         {
