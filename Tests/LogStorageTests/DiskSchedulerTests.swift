@@ -46,12 +46,53 @@ struct DiskSchedulerTests {
     func shortOfBytes() {
         let device = Device()
         let counts = directCounts(device, rounds: 300) { number, direct in
-            let wanted = 140 - 0.6 * Double(direct)
+            let wanted = (number < 200 ? 140 : 100) - 0.6 * Double(direct)
             device.round(megabytes: min(wanted, 125), requests: 1000, waitMilliseconds: number < 200 ? 30 : 1)
             if number == 5 { #expect(device.scheduler.use?.reachedLimits == [.bytes]) }
         }
         #expect(counts[40..<200].allSatisfy { (25...70).contains($0) }, "\(counts)")
         #expect(counts.last == 0 && device.scheduler.use?.reachedLimits == [])
+    }
+
+    @Test("a load that just fits with the bypass seldom queues")
+    func steady() {
+        let device = Device()
+        var queuedCount = 0
+        _ = directCounts(device, rounds: 420) { number, direct in
+            let wanted = 140 - 0.6 * Double(direct)
+            if wanted > 125, number >= 20 { queuedCount += 1 }
+            device.round(megabytes: min(wanted, 125), requests: 1000, waitMilliseconds: wanted > 125 ? 50 : 1)
+        }
+        #expect(queuedCount < 40)
+    }
+
+    @Test("the tick is shorter if only busier logs bypass the journal")
+    func ticks() {
+        let ticks = [0, 100_000, 10_000_000, .max].map { DeviceModel.tickNanoseconds(directRate: $0) }
+        #expect(ticks.map { ($0 + 500_000) / 1_000_000 } == [30, 30, 2, 0] && ticks[3] > 0)
+    }
+
+    @Test("only small syncs of a log that bypasses the journal wait for the tick", arguments: [2000, 70_000])
+    func paced(byteCount: Int) throws {
+        let fixture = try JournalFixture(logCount: 2)
+        let (lane, busy, quiet) = (fixture.lane, fixture.logs[0], fixture.logs[1])
+        let device = Device(busy.directory.scheduler)
+        for _ in 0..<10 {
+            try fixture.acknowledge(String(repeating: "x", count: 2000))
+            device.round(megabytes: 1, requests: 4, waitMilliseconds: 100_000)
+        }
+        lane.holdsSyncs = true
+        try fixture.append(String(repeating: "x", count: byteCount), to: busy)
+        try fixture.append("x", to: quiet)
+        lane.syncHeld(includingPaced: false)
+        fixture.settle()
+        #expect(quiet.syncedEndOffset == quiet.logEndOffset && !lane.owesSyncs)
+        #expect(lane.owesPacedSyncs == (byteCount == 2000))
+        #expect(lane.owesPacedSyncs == (busy.syncedEndOffset < busy.logEndOffset))
+        #expect(lane.nextTick(after: 70_000_000) == (byteCount == 2000 ? 90_000_000 : 70_000_000))
+        lane.syncHeld()
+        fixture.settle()
+        #expect(busy.syncedEndOffset == busy.logEndOffset && !lane.owesPacedSyncs)
     }
 
     @Test("logs keep the journal if only the lanes are busy, or the disk is slow without a queue")
@@ -129,7 +170,8 @@ struct DiskSchedulerTests {
             try fixture.acknowledge(texts[number + 1])
             let isJournaled = fixture.statistics.entryCount > before
             if usedJournal.last != isJournaled { usedJournal.append(isJournaled) }
-            device.round(megabytes: 1, requests: 4, waitMilliseconds: 100_000, isBusy: number < 10)
+            device.round(
+                megabytes: number < 10 ? 1 : 0.5, requests: 4, waitMilliseconds: 100_000, isBusy: number < 10)
         }
         #expect(usedJournal == [true, false, true])
         fixture.crash()

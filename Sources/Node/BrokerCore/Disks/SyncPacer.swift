@@ -7,6 +7,7 @@ final class SyncPacer: TimerHandler {
     private let logs: LogLane
     private var policy: SyncPolicy
     private var syncAlarm: Alarm?
+    private var tickAlarm: Alarm?
     private var tailAlarm: Alarm?
 
     private typealias Alarm = (timer: TimerID, time: UInt64)
@@ -25,21 +26,30 @@ final class SyncPacer: TimerHandler {
         logs.flush()
         let delayEnd = logs.owesSyncs ? policy.delay(areAllBulk: logs.mayDelaySyncs, now: lane.now) : nil
         set(&syncAlarm, to: delayEnd)
-        if logs.owesSyncs, delayEnd == nil { beginSyncs() }
+        let isTickDue = logs.owesPacedSyncs && tickAlarm?.time ?? .max <= lane.now
+        if isTickDue || logs.owesSyncs && delayEnd == nil { beginSyncs(includingPaced: isTickDue) }
+        awaitTick()
         set(&tailAlarm, to: logs.writeDueTails(now: lane.now))
     }
 
     /// Writes and syncs have completed, perhaps after the end of the turn.
     func noteCompletions() {
         if logs.owesSyncs { lane.lookAgain() }
+        awaitTick()
         set(&tailAlarm, to: logs.writeDueTails(now: lane.now))
     }
 
-    private func beginSyncs() {
+    /// A tick keeps its time until no sync waits for it, even if that time has passed during a visit.
+    private func awaitTick() {
+        if logs.owesPacedSyncs == (tickAlarm != nil) { return }
+        set(&tickAlarm, to: logs.owesPacedSyncs ? logs.nextTick(after: lane.now) : nil)
+    }
+
+    private func beginSyncs(includingPaced: Bool) {
         // A visitor leaves them to the lane's own thread.
         if lane.isVisited { return lane.lookAgain() }
         policy.noteSync(at: lane.now)
-        logs.syncHeld()
+        logs.syncHeld(includingPaced: includingPaced)
     }
 
     /// Brings about a turn at `time` or earlier. An earlier timer stays, because these times keep moving.

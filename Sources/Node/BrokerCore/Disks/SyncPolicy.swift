@@ -7,7 +7,8 @@
 /// | any others | at the end of the turn |
 ///
 /// Without the delay a lane would spend more CPU time on the syncs of a bulk producer than on its requests.
-/// docs/decisions/0025-syncs-wait-for-bulk-producers.md has the figures.
+/// docs/decisions/0025-syncs-wait-for-bulk-producers.md has the figures. Paced syncs wait for
+/// `LogLane.nextTick` instead.
 struct SyncPolicy {
     /// A longer pause suggests that a bulk producer is waiting after all, as in `flush`.
     private static let bulkPause: UInt64 = 500_000

@@ -4,6 +4,12 @@ internal import SystemIO
 
 // What the journal tells a log, and asks of it.
 extension GroupCommit {
+    /// Whether the next sync should wait for the tick of the disk's scheduler.
+    var isPaced: Bool {
+        journaled?.bypassesJournal == true
+            && uncoveredByteCount + pendingByteCount < DiskScheduler.unpacedByteCount
+    }
+
     /// The journal has made its entries of this log durable below `offset`.
     func noteJournaled(through offset: Offset) {
         let before = syncedEndOffset

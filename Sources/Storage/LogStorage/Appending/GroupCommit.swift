@@ -46,7 +46,7 @@ final class GroupCommit: AppendCompletionHandler {
     var skipsJournalOnce = false
     private(set) var pendingByteCount = 0
     /// The bytes written since the last sync began that the journal does not have.
-    private var uncoveredByteCount = 0
+    private(set) var uncoveredByteCount = 0
     /// The syncs of a new log that must complete before its first write; see `PendingLogCreation`.
     private var creationSyncs: FileSyncs?
     /// Whether an unsynced append needs a sync that has not been started yet.

@@ -23,6 +23,8 @@ public final class LogLane {
     public var holdsSyncs = false
     /// Whether a sync or a write of a journal is postponed.
     public private(set) var owesSyncs = false
+    /// Whether postponed syncs wait for `nextTick`. `owesSyncs` does not include them.
+    public private(set) var owesPacedSyncs = false
     private var disks: [LaneDisk] = []
     private let sharedJournals: Journals?
     /// Is called on any thread when a journal has news, and must bring about a call of `poll`. Set it before
@@ -74,14 +76,18 @@ public final class LogLane {
     }
 
     /// Writes the queued appends of all logs.
-    public func flush() {
+    public func flush() { flush(holdsPaced: holdsSyncs) }
+
+    private func flush(holdsPaced: Bool) {
         // The list may grow during the loop, because an observer may append while its log is flushed.
         isFlushing = true
         var index = 0
-        var heldCount = 0
+        var (heldCount, pacedCount) = (0, 0)
         while index < dirtyLogs.count {
             let log = dirtyLogs[index]
-            if log.flush(holdsSync: holdsSyncs) {
+            let isPaced = holdsPaced && log.commit.isPaced
+            if log.flush(holdsSync: holdsSyncs || isPaced) {
+                if isPaced { pacedCount += 1 }
                 dirtyLogs[heldCount] = log
                 heldCount += 1
             }
@@ -92,7 +98,7 @@ public final class LogLane {
         } else {
             dirtyLogs.removeLast(dirtyLogs.count - heldCount)
         }
-        owesSyncs = heldCount > 0
+        (owesSyncs, owesPacedSyncs) = (heldCount > pacedCount, pacedCount > 0)
         flushJournals()
         isFlushing = false
         index = 0
@@ -125,13 +131,20 @@ public final class LogLane {
 
     /// Whether all appends whose syncs are held back have allowed a delay (`AppendOptions.mayDelaySync`).
     public var mayDelaySyncs: Bool {
-        dirtyLogs.allSatisfy { $0.commit.mayDelaySync } && journals.allSatisfy { !$0.isReady || $0.mayDelay }
+        dirtyLogs.allSatisfy { $0.commit.mayDelaySync || $0.commit.isPaced }
+            && journals.allSatisfy { !$0.isReady || $0.mayDelay }
+    }
+
+    /// When the paced syncs should start. All lanes get the same times for a disk.
+    public func nextTick(after now: UInt64) -> UInt64 {
+        let intervals = dirtyLogs.lazy.filter(\.commit.isPaced).map(\.directory.scheduler.tickNanoseconds)
+        return intervals.min().map { (now / $0 + 1) * $0 } ?? now
     }
 
     /// Starts the syncs that `holdsSyncs` has postponed.
-    public func syncHeld() {
+    public func syncHeld(includingPaced: Bool = true) {
         let wasHolding = exchange(&holdsSyncs, with: false)
-        flush()
+        flush(holdsPaced: !includingPaced)
         holdsSyncs = wasHolding
     }
 

@@ -146,9 +146,8 @@ struct CleanedSegmentWriter: ~Copyable {
             digests.times = timeIndex.extending(IndexDigest(), upTo: .max)
             digests.transactions = transactionIndex.extending(IndexDigest(), upTo: .max)
             if let file {
-                try gate.scheduler.writeBack(&unsyncedByteCount, of: file, for: .compaction, isLast: true)
+                try gate.scheduler.sync(file, .full, byteCount: unsyncedByteCount, for: .compaction)
             }
-            try file?.sync(.full)
             try offsetIndex.seal()
             try timeIndex.seal()
             let isEmpty = try transactionIndex.entryCount() == 0

@@ -55,6 +55,9 @@ final class JournaledLog {
     /// The size of an entry without its batches.
     var headerByteCount: Int { JournalFormat.entryHeaderByteCount + partition.topic.utf8.count }
 
+    /// Whether the disk's scheduler keeps the log out of the journal.
+    var bypassesJournal: Bool { rate.bypassesJournal }
+
     var takesEntries: Bool {
         journal.progress.state == .open && !isBulk && !rate.bypassesJournal && !isRevoking && !isSuspended
     }

@@ -18,8 +18,8 @@ public struct DiskUse: Equatable, Sendable {
 /// Learns the limits of a device, and decides which logs bypass the journal.
 ///
 /// The journal saves requests and doubles the bytes. While the device is short of bytes, more and more of the
-/// busiest logs therefore sync their segments. When that has used up the requests, the bytes fall below
-/// their limit, and logs return.
+/// busiest logs therefore sync their segments. The more bytes the device has to spare, the more
+/// quickly they return.
 struct DeviceModel {
     /// Nil if the kernel does not list the device.
     private(set) var use: DiskUse?
@@ -28,6 +28,8 @@ struct DeviceModel {
     /// How long appends wait without a queue, in seconds.
     private var leastWait = Double.infinity
     private var queuedRoundCount = 0
+    /// The load since the last queue, averaged over the journal's checkpoints.
+    private var lastingBytesPerSecond = 0.0
     private var counters: DiskCounters?
     private var waits = AppendWaits()
 
@@ -35,8 +37,27 @@ struct DeviceModel {
     private static let fullShare = 0.94
     /// A sync writes the log's last block again, and metadata. Smaller ones save too few bytes.
     private static let smallestSyncByteCount = 20_480.0
-    /// The factors for `directRate`, and for the capacities, which fall when a volume's credits are spent.
-    private static let steps = (more: 0.9, fewer: 1.03, decay: 0.999)
+    /// A longer interval adds more to the latency than it saves of a volume's queue.
+    private static let longestTickSeconds = 0.03
+    /// The parts of the time that the device must be busy for a queue to begin, and to last. The kernel
+    /// counts that time in lumps while requests are slow.
+    private static let busyShares = (beginning: 0.9, lasting: 0.5)
+    /// Appends queue if they wait this many times as long as without a queue, and some more.
+    private static let queuedWait = (factor: 3.0, seconds: 0.002)
+    /// Smaller requests use up no volume's bytes, and larger ones no volume's requests.
+    private static let balancedRequestByteCounts = 16_384.0...65_536.0
+    /// The change of `directRate` in a round: while bytes are short, while they just suffice, and for an
+    /// idle device. A quick return near the limit would form a new queue every few seconds.
+    private static let rateSteps = (short: -0.1, sufficient: 0.002, idle: 0.15)
+    /// Capacities fall, as when a volume's credits are spent; more quickly if a queue reaches neither.
+    private static let capacityDecay = (usual: 0.999, unreached: 0.99)
+    /// The weights of a round in the load during a queue, and in `lastingBytesPerSecond`.
+    private static let roundWeights = (queued: 0.3, lasting: 0.125)
+
+    /// The interval at which logs that bypass the journal sync: the time in which they collect enough bytes.
+    static func tickNanoseconds(directRate: Int) -> UInt64 {
+        max(UInt64(min(smallestSyncByteCount / Double(directRate), longestTickSeconds) * 1e9), 1)
+    }
 
     /// Takes the shortest wait of a round. A sync that had nothing to write must not count forever.
     mutating func noteLeastWait(_ wait: Double) {
@@ -56,21 +77,29 @@ struct DeviceModel {
             return
         }
         // Waits alone prove nothing, because they include the time until a busy lane sees the completion.
-        // The kernel counts the busy time in lumps while requests are slow.
-        let isBusy =
-            Double(busy.subtractingSaturated(oldBusy)) >= (queuedRoundCount > 0 ? 500 : 900) * seconds
-        let isSlow = wait ?? 0 >= 3 * leastWait + 0.002
+        let busyShare = Double(busy.subtractingSaturated(oldBusy)) / 1000 / seconds
+        let isBusy = busyShare >= (queuedRoundCount > 0 ? Self.busyShares.lasting : Self.busyShares.beginning)
+        let isSlow = wait ?? 0 >= Self.queuedWait.factor * leastWait + Self.queuedWait.seconds
         queuedRoundCount = isBusy && isSlow ? queuedRoundCount + 1 : 0
         let use = measure(
             bytes: Double(new.byteCount.subtractingSaturated(old.byteCount)) / seconds,
             requests: Double(new.requestCount.subtractingSaturated(old.requestCount)) / seconds)
         self.use = use
+        adjustDirectRate(use, wait: wait, busiestRate: busiestRate)
+    }
+
+    private mutating func adjustDirectRate(_ use: DiskUse, wait: Double?, busiestRate: Double) {
+        var rate = directRate ?? busiestRate
         if let wait, queuedRoundCount > 1, use.bytesPerSecond >= Self.fullShare * use.byteCapacity {
-            directRate = max((directRate ?? busiestRate) * Self.steps.more, Self.smallestSyncByteCount / wait)
+            lastingBytesPerSecond = use.bytesPerSecond
+            // No log leaves the journal whose sync would wait longer for its tick than appends wait now.
+            rate = min(rate, max(rate * (1 + Self.rateSteps.short), Self.smallestSyncByteCount / wait))
         } else {
-            directRate = directRate.map { $0 * Self.steps.fewer }
+            lastingBytesPerSecond += (use.bytesPerSecond - lastingBytesPerSecond) * Self.roundWeights.lasting
+            let room = Self.fullShare - lastingBytesPerSecond / max(use.byteCapacity, 1)
+            rate *= 1 + max(Self.rateSteps.idle * room, Self.rateSteps.sufficient)
         }
-        if directRate ?? 0 > busiestRate { directRate = nil }
+        directRate = rate < busiestRate ? rate : nil
     }
 
     /// Forgets the load, which no round keeps up to date any more.
@@ -82,7 +111,7 @@ struct DeviceModel {
     private func measure(bytes: Double, requests: Double) -> DiskUse {
         var use = use ?? DiskUse()
         // A volume lets checkpoints exceed its limit for a moment, so a queue's rates are averaged.
-        let weight: Double = queuedRoundCount > 2 ? 0.3 : 1
+        let weight: Double = queuedRoundCount > 2 ? Self.roundWeights.queued : 1
         let bytes = weight * bytes + (1 - weight) * use.bytesPerSecond
         let requests = weight * requests + (1 - weight) * use.requestsPerSecond
         (use.bytesPerSecond, use.requestsPerSecond, use.reachedLimits) = (bytes, requests, [])
@@ -94,20 +123,24 @@ struct DeviceModel {
             bytes / max(use.byteCapacity, 1), requests / max(use.requestCapacity, 1)
         )
         // A steady load is at its own peak in both, so the size of its requests has to decide.
-        let size = bytes / max(requests, 1)
+        let (size, balanced) = (bytes / max(requests, 1), Self.balancedRequestByteCounts)
         let isFull = min(byteShare, requestShare) >= Self.fullShare
-        if isFull ? size > 16_384 : byteShare >= requestShare { use.reachedLimits.append(.bytes) }
-        if isFull ? size < 65_536 : byteShare < requestShare { use.reachedLimits.append(.requests) }
+        if isFull ? size > balanced.lowerBound : byteShare >= requestShare {
+            use.reachedLimits.append(.bytes)
+        }
+        if isFull ? size < balanced.upperBound : byteShare < requestShare {
+            use.reachedLimits.append(.requests)
+        }
         // Whichever limit binds has become lower if neither is reached.
         if max(byteShare, requestShare) < Self.fullShare {
-            use.byteCapacity *= 0.99
-            use.requestCapacity *= 0.99
+            use.byteCapacity *= Self.capacityDecay.unreached
+            use.requestCapacity *= Self.capacityDecay.unreached
         }
         return use
     }
 
     /// Rises in steps, because a single round may include the end of a stall.
     private static func capacity(_ known: Double, after rate: Double) -> Double {
-        known == 0 ? rate : rate > known ? known + (rate - known) / 4 : known * steps.decay
+        known == 0 ? rate : rate > known ? known + (rate - known) / 4 : known * capacityDecay.usual
     }
 }

@@ -36,6 +36,8 @@ public final class DiskScheduler: Sendable {
         let busiestRate = Atomic(0)
     }
 
+    /// A sync of this size is worth its request, and waits for no tick.
+    static let unpacedByteCount = 64 << 10
     /// The least that is read at once. Cloud volumes count this much as one request.
     static let pieceByteCount = 256 << 10
     private static let sharedNanoseconds: UInt64 = 50_000_000
@@ -87,6 +89,12 @@ public final class DiskScheduler: Sendable {
             reports.busiestRate.max(rate, ordering: .relaxed)
         }
         return rate >= directRate.load(ordering: .relaxed)
+    }
+
+    /// Logs that bypass the journal sync together at this interval, and so share the file system's commits.
+    /// Syncs that follow each other without a pause would use up the device's requests.
+    var tickNanoseconds: UInt64 {
+        DeviceModel.tickNanoseconds(directRate: directRate.load(ordering: .relaxed))
     }
 
     // MARK: The device
@@ -186,9 +194,16 @@ public final class DiskScheduler: Sendable {
         else {
             return
         }
-        try file.sync(.data)
-        let (count, now) = (exchange(&byteCount, with: 0), timeSource.monotonicNanoseconds())
-        _ = wait(pause(after: work, byteCount: count, start: start, now: now))
+        try sync(file, .data, byteCount: exchange(&byteCount, with: 0), for: work)
+    }
+
+    /// Syncs a file with `byteCount` unsynced bytes, and pauses if they exceed the share of `work`.
+    func sync(_ file: any File, _ kind: SyncKind, byteCount: Int, for work: BackgroundWork) throws(IOError) {
+        guard let (timeSource, wait) = state.withLock({ $0.pacing }) else { return try file.sync(kind) }
+        let start = timeSource.monotonicNanoseconds()
+        try file.sync(kind)
+        _ = wait(
+            pause(after: work, byteCount: byteCount, start: start, now: timeSource.monotonicNanoseconds()))
     }
 
     /// Fills a new file that needs no sync. Beside appends it is synced piece by piece all the same, because
