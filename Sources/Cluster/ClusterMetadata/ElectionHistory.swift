@@ -50,15 +50,17 @@ public struct ElectionHistory: Equatable, Sendable {
 
     /// Whether no single log can have both histories.
     public func contradicts(_ other: ElectionHistory) -> Bool {
-        elections.filter(other.covers) != other.elections.filter(covers)
+        covered(of: other.elections) != other.covered(of: elections)
     }
 
-    /// Whether this history would list the election if it were in the same log.
-    private func covers(_ election: Election) -> Bool {
-        guard let first = elections.first, let last = elections.last else { return false }
-        let isEarlier = election.offset < first.offset && election.epoch < first.epoch
-        let isLater = election.offset >= endOffset.rawValue && election.epoch > last.epoch
-        return !isEarlier && !isLater
+    /// The elections that this history would list if they were in the same log.
+    private func covered(of others: [Election]) -> ArraySlice<Election> {
+        guard let first = elections.first, let last = elections.last else { return [] }
+        // Offsets and epochs ascend. Most requests name the last few elections, so search from the end.
+        let lastEarlier = others.lastIndex { $0.offset < first.offset && $0.epoch < first.epoch } ?? -1
+        return others[(lastEarlier + 1)...].prefix {
+            $0.offset < endOffset.rawValue || $0.epoch <= last.epoch
+        }
     }
 
     /// The form in requests and snapshots; nil if no election is known.
