@@ -345,7 +345,7 @@ struct ControllerTests {
         let first = try #require(log.log.leaderEpoch(at: start))
         try #require(start > .zero && first > LeaderEpoch(1) && !snapshots.contains { $0.endOffset == start })
         let voter = Voter(key: ReplicaKey(id: ControllerFixture.nodeID))
-        let view = try log.view(try log.load(), configured: Quorum([voter]))
+        let view = try log.view(try log.load(), .read(log), configured: Quorum([voter]))
         let other = OffsetAndEpoch(
             offset: RaftOffset(start) + 1, epoch: RaftEpoch(rawValue: first.rawValue - 1))
         #expect(view.place(of: other) == .belowStart)

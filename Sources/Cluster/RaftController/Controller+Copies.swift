@@ -13,7 +13,8 @@ extension Controller {
 
     /// Reads the latest voters in this node's log; none at kraft.version 0. For use before `start`.
     public func localVoters() throws(MetadataLogError) -> [KRaftVoter] {
-        let view = try quorum.log.view(try quorum.log.load(), configured: quorum.member.configuredVoters)
+        let view = try quorum.log.view(
+            try quorum.log.load(), .read(quorum.log), configured: quorum.member.configuredVoters)
         return view.voters.quorum.records ?? []
     }
 

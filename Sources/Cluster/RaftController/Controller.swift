@@ -176,12 +176,13 @@ public final class Controller {
         repair.begin()
         do {
             committed = try quorum.log.load()
-            endpoint.elections = try quorum.log.committedElections(&committed)
+            let outline = try LogOutline.read(quorum.log)
+            endpoint.elections = quorum.log.committedElections(&committed, outline)
             readOrigin()
             protectCredentials()
             observers.append(WeakObserver(observer: sessions))
             snapshotState.endOffset = committedOffset
-            try quorum.start(committed)
+            try quorum.start(committed, outline)
             quorum.timeOuts.countReplicas(of: voterIDs, in: image)
         } catch {
             throw .log(error)

@@ -102,10 +102,10 @@ final class QuorumDriver: PartitionLogObserver {
 
     /// Joins the quorum. If this node is the only voter, it is the leader on return, though it may not have
     /// committed a record of its epoch yet.
-    func start(_ loaded: LoadedMetadata) throws(MetadataLogError) {
+    func start(_ loaded: LoadedMetadata, _ outline: LogOutline) throws(MetadataLogError) {
         log.log.observer = WeakLogObserver(self)
         let stored = log.stateWriter.stored.file
-        let view = try log.view(loaded, configured: member.configuredVoters)
+        let view = try log.view(loaded, outline, configured: member.configuredVoters)
         let promise = try log.promise(of: member.replica, view)
         diskDelay = DiskDelay()
         unsynced = Backlog()
@@ -139,7 +139,7 @@ final class QuorumDriver: PartitionLogObserver {
         do throws(MetadataLogError) {
             // Sync first: the failed write truncated the log, and a new `RaftNode` assumes a durable log.
             do { try log.log.syncNow() } catch { throw .log(error) }
-            try start(try log.load())
+            try start(try log.load(), .read(log))
         } catch {
             logger.log(.warn, "metadata log cannot be reloaded yet", [LogField("reason", error)])
             if error.isDamage { noteDamage("\(error)") }

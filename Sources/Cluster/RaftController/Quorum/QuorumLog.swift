@@ -12,15 +12,17 @@ extension MetadataLog {
     /// - Parameters:
     ///   - loaded: the newest valid snapshot.
     ///   - configured: the voters to use if neither the snapshot nor the log lists any.
-    func view(_ loaded: LoadedMetadata, configured: Quorum) throws(MetadataLogError) -> RaftLogView {
+    func view(_ loaded: LoadedMetadata, _ outline: LogOutline, configured: Quorum) throws(MetadataLogError)
+        -> RaftLogView
+    {
         let start = log.logStartOffset
         var voters = [VotersAt(offset: RaftOffset(start) - 1, quorum: configured)]
         if let named = loaded.voters { voters[0].quorum = Quorum(named) }
-        let (found, lastChange) = try votersInLog()
+        let found = outline.voterSets
         voters += found.map { VotersAt(offset: RaftOffset($0.offset), quorum: Quorum($0.voters)) }
         // If neither the log nor the snapshot stores a voter set, the configured voters are used. Check that
         // they match the voters listed in the log's last LeaderChange record.
-        if let lastChange, found.isEmpty, loaded.voters == nil {
+        if let lastChange = outline.lastChange, found.isEmpty, loaded.voters == nil {
             let known = lastChange.voters.map(\.id)
             if Set(known) != Set(configured.voters.map(\.key.id)) {
                 throw .otherVoters(
@@ -61,67 +63,25 @@ extension MetadataLog {
         return stateWriter.stored.promise(of: replica, view, hasLostRecords: hasLostRecords)
     }
 
-    private func votersInLog() throws(MetadataLogError) -> (
-        named: [(offset: Offset, voters: [KRaftVoter])], lastChange: LeaderChange?
-    ) {
-        var found: [(offset: Offset, voters: [KRaftVoter])] = []
-        var lastChange: LeaderChange?
-        try forEachControlRecord(from: log.logStartOffset, below: log.logEndOffset) { record, header in
-            if case .kraftVoters(let voters) = record { found.append((header.baseOffset, voters)) }
-            if case .leaderChange(let change) = record { lastChange = change }
-        }
-        return (found, lastChange)
-    }
-
     /// The elections of a snapshot, and those after it that the files show to be committed. A snapshot
     /// without elections gets those that are still in the log.
-    func committedElections(_ loaded: inout LoadedMetadata) throws(MetadataLogError) -> ElectionHistory {
+    func committedElections(_ loaded: inout LoadedMetadata, _ outline: LogOutline) -> ElectionHistory {
         if loaded.elections.numbers == nil, let id = loaded.snapshot, log.logStartOffset < id.endOffset,
             log.leaderEpoch(at: id.endOffset - 1) == id.epoch
         {
-            loaded.elections = try extend(ElectionHistory(), from: log.logStartOffset, to: id.endOffset)
+            loaded.elections = outline.extend(ElectionHistory(), from: log.logStartOffset, to: id.endOffset)
         }
         // The stored high watermark may be old or lost. But a leader writes metadata only after its first
         // record is committed.
-        var (end, last) = (log.highWatermark, LeaderEpoch.none)
-        try Self.mapping(log.path) {
-            try forEachBatch(from: max(end, loaded.endOffset), below: log.logEndOffset) { _, header in
-                if !header.attributes.isControl { last = header.partitionLeaderEpoch }
-            }
-        }
-        if let start = log.knownLeaderEpochs.last(where: { $0.epoch == last })?.startOffset,
+        var end = log.highWatermark
+        if let last = outline.lastMetadataBatch, last.nextOffset > max(end, loaded.endOffset),
+            let start = log.knownLeaderEpochs.last(where: { $0.epoch == last.partitionLeaderEpoch })?
+                .startOffset,
             start > log.logStartOffset
         {
             end = max(end, start + 1)
         }
-        return try extend(loaded.elections, from: loaded.endOffset, to: end)
-    }
-
-    private func extend(_ known: ElectionHistory, from start: Offset, to end: Offset) throws(MetadataLogError)
-        -> ElectionHistory
-    {
-        var history = known
-        try forEachControlRecord(from: start, below: end) { record, header in
-            if case .leaderChange = record { history.addElection(header) }
-        }
-        history.advance(to: end)
-        return history
-    }
-
-    private func forEachControlRecord(
-        from offset: Offset, below end: Offset, _ body: (ControlRecord, RecordBatchHeader) -> Void
-    ) throws(MetadataLogError) {
-        try Self.mapping(log.path) {
-            let decompressor = Decompressor()
-            try forEachBatch(from: offset, below: end) { buffer, header in
-                guard header.attributes.isControl else { return }
-                let batch = buffer.bytes(0..<header.byteCount)
-                try MetadataBatch.forEach(in: batch, header: header, decompressor: decompressor) {
-                    (entry, _) throws(MetadataBatchError) in
-                    if case .control(let record) = entry { body(record, header) }
-                }
-            }
-        }
+        return outline.extend(loaded.elections, from: loaded.endOffset, to: end)
     }
 
     /// The maximum bytes of records or snapshot data in one Raft response.

@@ -68,7 +68,7 @@ public struct QuorumRecovery {
         let view: RaftLogView
         do throws(MetadataLogError) {
             loaded = try log.load()
-            view = try log.view(loaded, configured: Quorum(configured))
+            view = try log.view(loaded, .read(log), configured: Quorum(configured))
             var delta = MetadataDelta()
             try log.replay(into: &loaded, upTo: log.log.logEndOffset, noting: &delta)
         } catch {
