@@ -75,6 +75,14 @@ struct KafkaReleaseTests {
         return (records, features)
     }
 
+    @Test("The levels of Kafka 3 that have changed the metadata cannot be undone")
+    func lossyDowngrades() {
+        let lossy = (Int16(8)...21).filter {
+            !MetadataVersion($0).isLossless(backTo: MetadataVersion($0 - 1))
+        }
+        #expect(lossy == [8, 11, 13, 14, 15, 17])
+    }
+
     @Test("The log of a new cluster has nothing that Kafka does not accept", arguments: KafkaRelease.all)
     func standard(_ release: KafkaRelease) throws {
         let fixture = ControllerFixture()

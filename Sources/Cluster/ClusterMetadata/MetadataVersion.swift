@@ -73,9 +73,13 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
 
     /// Whether a downgrade to `older` loses no metadata: no version in between has changed the records.
     public func isLossless(backTo older: MetadataVersion) -> Bool {
-        [
-            Self.withMigration, .withDirectories, .withEligibleLeaders, .withCordons, .withNetworks,
-            .withControllerRemoval,
-        ].allSatisfy { older >= $0 || self < $0 }
+        Self.withNewRecords.allSatisfy { older >= $0 || self < $0 }
     }
+
+    /// Those without a name add SCRAM, metadata transactions and delegation tokens.
+    private static let withNewRecords: [MetadataVersion] = [
+        .withMigration, .init(11), .init(13), .init(14), .withControllerRegistration, .withDirectories,
+        .withEligibleLeaders, .withCordons, .withNetworks,
+        .withControllerRemoval,
+    ]
 }
