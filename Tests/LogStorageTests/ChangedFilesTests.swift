@@ -155,7 +155,9 @@ struct ChangedFilesTests {
         try node.remove("/one/.dmq_inventory")
         try node.put(node.files(node.segment(10)).mapValues { Array($0.prefix(keptCount * size)) })
         let stem = String(node.segment(10).dropLast(3))
-        if !isCut { try node.put([stem + "index": [], stem + "timeindex": []]) }
+        // An entry with an early time, whose offset is damaged, proves no loss.
+        let times: [UInt8] = keptCount == 0 ? [] : [0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 7]
+        if !isCut { try node.put([stem + "index": [], stem + "timeindex": times]) }
         // The second start has an inventory again.
         for _ in 0..<2 {
             try node.start()

@@ -157,13 +157,18 @@ struct LogAudit {
         else { return false }
         let base = segment.baseOffset
         let indexes = try StoredIndexes(place, base)
-        guard let last = indexes.lastOffset(below: next) else { return false }
         let reader = PacedReader(try place.fileSystem.open(segment.filePath, .read))
-        var tail = try SegmentSurvey(salvaging: reader, of: base, from: indexes.lastPosition)
-        try tail.finish { _ in true }
-        // The index may be what is damaged, so the whole segment has to confirm it.
-        if tail.nextOffset > last { return false }
-        return try survey(base..<next, mayEndEarly: true).nextOffset <= last
+        // The batches after the last entry clear an intact segment, so only a suspect one is read in full.
+        for start in [indexes.lastPosition, 0] {
+            var survey = try SegmentSurvey(salvaging: reader, of: base, from: start)
+            var largest = Timestamp.none
+            while let (header, _) = try survey.next() { largest = max(largest, header.maxTimestamp) }
+            // Reads and scrubs report invalid batches.
+            guard survey.nextOffset < next, survey.faults.isEmpty || start > 0,
+                indexes.hasEntry(in: survey.nextOffset..<next, from: segment.byteCount, laterThan: largest)
+            else { return false }
+        }
+        return true
     }
 
     /// Whether the segment is known to have had a batch that reaches the next segment.

@@ -55,12 +55,12 @@ struct StoredIndexes {
     /// The position in the last entry of the offset index.
     var lastPosition: Int64 { max(offsets.last?.position ?? 0, 0) }
 
-    /// The highest offset below `end` in the last entries of the sparse indexes. Zeros are unused space.
-    func lastOffset(below end: Offset) -> Offset? {
-        let last: [Offset?] = [
-            offsets.last { $0.position > 0 }?.offset, times.last { $0.timestamp > Timestamp(0) }?.offset,
-        ]
-        return last.compactMap { $0 }.filter { $0 < end }.max()
+    /// Whether an entry describes a batch after the end of the segment. Both of its fields must say so,
+    /// because one may be damaged. Zeros are unused space.
+    func hasEntry(in missing: Range<Offset>, from position: Int64, laterThan largest: Timestamp) -> Bool {
+        let (position, largest) = (max(position, 1), max(largest, Timestamp(0)))
+        return offsets.contains { missing.contains($0.offset) && $0.position >= position }
+            || times.contains { missing.contains($0.offset) && $0.timestamp > largest }
     }
 
     /// For `SegmentSurvey.isIndexed`. The set is made on demand, because intact segments do not need it.
