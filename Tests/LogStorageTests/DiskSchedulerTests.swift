@@ -66,6 +66,18 @@ struct DiskSchedulerTests {
         #expect(queuedCount < 40)
     }
 
+    @Test(
+        "logs return at the same load if the device gets faster or its queue short", arguments: [false, true])
+    func relieved(isQueued: Bool) {
+        let device = Device()
+        let counts = directCounts(device, rounds: 150) { number, _ in
+            device.round(
+                megabytes: 125, requests: 1000, waitMilliseconds: number < 20 ? 30 : 8,
+                isBusy: number < 20 || isQueued)
+        }
+        #expect(counts[20] > 25 && counts.last == 0, "\(counts)")
+    }
+
     @Test("the tick is shorter if only busier logs bypass the journal")
     func ticks() {
         let ticks = [0, 100_000, 10_000_000, .max].map { DeviceModel.tickNanoseconds(directRate: $0) }

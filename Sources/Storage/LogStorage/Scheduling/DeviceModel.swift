@@ -48,7 +48,7 @@ struct DeviceModel {
     private static let balancedRequestByteCounts = 16_384.0...65_536.0
     /// The change of `directRate` in a round: while bytes are short, while they just suffice, and for an
     /// idle device. A quick return near the limit would form a new queue every few seconds.
-    private static let rateSteps = (short: -0.1, sufficient: 0.002, idle: 0.15)
+    private static let rateSteps = (short: -0.1...0.01, sufficient: 0.002, idle: 0.15)
     /// Capacities fall, as when a volume's credits are spent; more quickly if a queue reaches neither.
     private static let capacityDecay = (usual: 0.999, unreached: 0.99)
     /// The weights of a round in the load during a queue, and in `lastingBytesPerSecond`.
@@ -85,18 +85,23 @@ struct DeviceModel {
             bytes: Double(new.byteCount.subtractingSaturated(old.byteCount)) / seconds,
             requests: Double(new.requestCount.subtractingSaturated(old.requestCount)) / seconds)
         self.use = use
-        adjustDirectRate(use, wait: wait, busiestRate: busiestRate)
+        adjustDirectRate(use, wait: wait, busyShare: busyShare, busiestRate: busiestRate)
     }
 
-    private mutating func adjustDirectRate(_ use: DiskUse, wait: Double?, busiestRate: Double) {
+    private mutating func adjustDirectRate(
+        _ use: DiskUse, wait: Double?, busyShare: Double, busiestRate: Double
+    ) {
         var rate = directRate ?? busiestRate
         if let wait, queuedRoundCount > 1, use.bytesPerSecond >= Self.fullShare * use.byteCapacity {
             lastingBytesPerSecond = use.bytesPerSecond
-            // No log leaves the journal whose sync would wait longer for its tick than appends wait now.
-            rate = min(rate, max(rate * (1 + Self.rateSteps.short), Self.smallestSyncByteCount / wait))
+            // Approach the rate at which a tick is as long as the wait of appends.
+            let step = Self.smallestSyncByteCount / wait / max(rate, 1) - 1
+            rate *= 1 + min(max(step, Self.rateSteps.short.lowerBound), Self.rateSteps.short.upperBound)
         } else {
             lastingBytesPerSecond += (use.bytesPerSecond - lastingBytesPerSecond) * Self.roundWeights.lasting
-            let room = Self.fullShare - lastingBytesPerSecond / max(use.byteCapacity, 1)
+            let byteShare = lastingBytesPerSecond / max(use.byteCapacity, 1)
+            // The capacity is out of date if the device has become faster since the last queue.
+            let room = max(Self.fullShare - byteShare, Self.busyShares.lasting - busyShare)
             rate *= 1 + max(Self.rateSteps.idle * room, Self.rateSteps.sufficient)
         }
         directRate = rate < busiestRate ? rate : nil
