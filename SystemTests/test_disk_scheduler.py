@@ -46,6 +46,18 @@ def test_the_limit_that_is_reached_is_named(system, profile, limit, load):
         broker.kill()
 
 
+@pytest.mark.parametrize("back_end", ["auto", "epoll"])
+def test_small_appends_leave_the_journal_of_a_disk_that_is_short_of_bytes(system, back_end):
+    with limited_volume(system, "3000,4,700", "ext4") as volume:
+        broker = system.broker({"dmq.io.back.end": back_end}, data=volume.path / "data")
+        # No log ever has the 32 KiB to sync that bypass the journal on any disk.
+        load = "--partitions 12 --keys 1000 --batch 6KiB --buffer 1MiB --records 25000"
+        assert produce(system, broker, load).wait(120) == 0
+        assert 0 < metric(broker, "dmq_journal_written_bytes_total") < 25000 * 1024
+        assert metric(broker, "dmq_journal_overflows_total") == 0
+        broker.kill()
+
+
 def test_compaction_beside_appends_is_scheduled(system):
     broker = system.broker({"log.cleaner.backoff.ms": "100"})
     dmq(system, broker, "topic create keys --partitions 1 -c cleanup.policy=compact -c segment.bytes=1048576")
