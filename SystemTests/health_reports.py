@@ -1,8 +1,10 @@
 """Reads the findings of `dmq cluster health` by their codes."""
 
 import json
+import re
 from typing import Any
 
+from clusters import Cluster
 from harness import System
 from scripts.waiting import wait_for
 
@@ -29,3 +31,35 @@ def finding(system: System, address: str, code: str, *options: object) -> dict[s
     return wait_for(
         code, lambda: [one for one in findings(system, address, *options) if one.get("code") == code]
     )[0]
+
+
+def wait_until_gone(system: System, address: str, code: str, *options: object) -> None:
+    """Waits for a report of a healthy cluster without this advice. A missing report proves nothing."""
+
+    def is_gone() -> bool:
+        found = report(system, address, *options)
+        return bool(found.get("healthy")) and all(one["code"] != code for one in found["advice"])
+
+    wait_for(f"health without {code}", is_gone, pause=0.3)
+
+
+def told(cluster: Cluster, code: str, words: str = "") -> dict[str, Any]:
+    """Waits for a finding that has these words."""
+
+    def matches() -> list[dict[str, Any]]:
+        found = findings(cluster.system, cluster.bootstrap)
+        return [one for one in found if one["code"] == code and words in str(one)]
+
+    return wait_for(f"{code} {words}", matches, pause=0.3)[0]
+
+
+def gone(cluster: Cluster, code: str) -> None:
+    wait_until_gone(cluster.system, cluster.bootstrap, code)
+
+
+def printed(found: dict[str, Any], start: str = "", **placeholders: object) -> list[str]:
+    """The arguments of the first dmq command in a finding that begins with `start`."""
+    text = "; ".join([found.get("remedy") or found["command"], *found.get("details", [])])
+    command = re.search(rf"\bdmq ({start}.*?)(?:[;,] |$)", text)
+    assert command, text
+    return re.sub(r"\b[A-Z]+\b", lambda name: str(placeholders.get(name[0], name[0])), command[1]).split()

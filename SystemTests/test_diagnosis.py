@@ -8,6 +8,7 @@ import pytest
 
 from clusters import Cluster, http
 from damaged_logs import flip
+from health_reports import wait_until_gone
 from mirror_sites import Site
 from relays import LIST_GROUPS, SCRUB, Relay
 from scripts.ports import free_port, reserve
@@ -101,6 +102,10 @@ def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
         top = wait_for("the cause", is_named)
         assert remedy in top["hint"].lower()
         assert node in top["nodes"]
+        if fault == "cut {node} {peer}":
+            assert top["code"] == "network-cut"
+            chaos.terminate()
+            wait_until_gone(system, addresses[witness], "network-cut")
     finally:
         for process in (chaos, up):
             process.terminate()

@@ -15,6 +15,7 @@ from confluent_kafka.admin import AdminClient
 from clusters import NODES, Cluster
 from damaged_logs import SETTINGS, VALUES, create, segments, write
 from harness import SCRIPTS
+from health_reports import gone
 from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.waiting import PATIENCE_SECONDS, eventually
 from single_requests import ask
@@ -227,6 +228,8 @@ def test_nothing_expires_by_a_jump_until_it_is_confirmed(system):
     node.dmq("cluster", "health")
     node.carry_out("clock-jumped")
     eventually(lambda: not any(kept().values()))
+    node.dmq("config", "set", "--broker", "all", "dmq.clock.wait.ms=")
+    gone(node, "clock-jumped")
 
 
 @pytest.mark.seconds(10)
@@ -272,6 +275,13 @@ def test_defaults_delete_only_when_all_brokers_have_them(system):
     cluster.start(3)
     eventually(lambda: cluster.stored() == [2] * 3)
     assert not cluster.finding("default-differs")
+
+
+def test_an_overdue_scrub_is_made_up_for(system):
+    node = Nodes(system, 1)
+    node.set_clocks(YEAR, 1)
+    node.carry_out("scrub-overdue")
+    gone(node, "scrub-overdue")
 
 
 def trim_by_hand(cluster, node, topic):

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusters import WITHOUT_BALANCER, Cluster
+from health_reports import gone, printed, told
 from mirror_sites import Site
 from scripts.waiting import wait_for
 
@@ -125,6 +126,15 @@ def test_the_balancer_copies_into_the_rack_and_makes_up_for_it(system, roomy_dis
     cluster.run("topic alter events --delete-config dmq.leader.rack")
     cluster.expect("events", {1: 2, 2: 2, 3: 2}, replicas=2)
     cluster.expect("other", {1: 4, 2: 4, 3: 4})
+
+
+def test_the_remedies_of_health_bring_the_leaders_into_their_rack(system, roomy_disk):
+    cluster = Racks(system, WITHOUT_BALANCER, [2], roomy_disk)
+    cluster.run("topic create events -p 2 -r 1 -c dmq.leader.rack=B")
+    for code in ("leader-rack-unknown", "leader-rack-unused"):
+        cluster.dmq(*printed(told(cluster, code), TOPIC="events", RACK="b"))
+        gone(cluster, code)
+    cluster.expect("events", {2: 2}, replicas=1)
 
 
 @pytest.mark.seconds(5)

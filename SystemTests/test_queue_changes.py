@@ -6,6 +6,7 @@ import pytest
 from confluent_kafka import Producer
 
 from clusters import WITHOUT_BALANCER, Cluster
+from health_reports import finding, wait_until_gone
 from mirror_sites import Site
 from queue_jobs import Jobs
 from scripts.waiting import eventually
@@ -203,6 +204,11 @@ def test_a_mistyped_dead_letter_topic_is_named(system):
     assert "dlq.jbos" in site.get("/api/v1/overview")
     site.dmq("topic create dlq.jbos")
     assert "group.enable=true" in jobs.describe()["problem"]
+    found = finding(system, site.address, "queue-problem")
+    assert "dmq queue describe" in found["remedy"] and "dmq group delete" in found["remedy"]
+    assert "group.enable=true" in site.dmq("queue describe jobs")
+    site.dmq("group delete jobs")
+    wait_until_gone(system, site.address, "queue-problem")
 
 
 @pytest.mark.seconds(5)

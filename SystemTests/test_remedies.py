@@ -1,0 +1,203 @@
+"""Findings about nodes and settings end when the operator does what health prints."""
+
+import json
+import re
+import signal
+
+import pytest
+
+from clusters import ALONE, WITHOUT_BALANCER, Cluster
+from damaged_logs import create
+from harness import SECURED
+from health_reports import finding, findings, gone, printed, told, wait_until_gone
+from scripts.ports import free_port
+from scripts.waiting import eventually
+
+IMPATIENT = {"dmq.balancer.delay.ms": 200, "dmq.broker.probation.ms": 1000}
+
+
+def wait_until_whole(cluster):
+    def can_change_voters():
+        nodes = json.loads(cluster.dmq("cluster", "quorum", "--json").splitlines()[-1])["nodes"]
+        return all(node["directoryID"] for node in nodes)
+
+    eventually(lambda: f": {len(cluster.nodes)} brokers" in cluster.health())
+    eventually(can_change_voters)
+    cluster.catch_up()
+
+
+def with_brokers(system, settings, *brokers):
+    """Node 1 is the only voter."""
+    cluster = Cluster(system, {**IMPATIENT, **settings}, voters=1)
+    cluster.start(*brokers)
+    wait_until_whole(cluster)
+    return cluster
+
+
+def test_a_user_is_allowed_to_see_health(system):
+    def login(user):
+        return ["-X", "sasl.mechanism=PLAIN", "-X", f"sasl.username={user}", "-X", "sasl.password=secret"]
+
+    address = system.broker(SECURED).address
+    command = printed(finding(system, address, "not-authorized", *login("bob")), USER="bob")
+    assert system.run(system.dmq, *command, "-b", address, *login("admin")).status == 0
+    wait_until_gone(system, address, "not-authorized", *login("bob"))
+
+
+def test_features_are_turned_on(system):
+    cluster = with_brokers(system, {"dmq.new.cluster.features": "kafka-3.9"}, 2)
+    found = eventually(lambda: findings(system, cluster.bootstrap))
+    commands = [printed(one) for one in found if one["code"] == "feature-off"]
+    assert len(commands) == 2
+    for command in commands:
+        cluster.dmq(*command)
+    gone(cluster, "feature-off")
+
+
+def test_two_voters_get_a_third(system):
+    cluster = Cluster(system, voters=2)
+    cluster.start(3)
+    wait_until_whole(cluster)
+    cluster.dmq(*printed(told(cluster, "two-voters"), ID=3))
+    gone(cluster, "two-voters")
+
+
+@pytest.mark.release
+def test_lone_brokers_become_one_cluster(system):
+    cluster = Cluster(system, {"zookeeper.connect": f"127.0.0.1:{free_port()}"}, starts=False)
+    cluster.launch(1, ALONE)
+    command = printed(told(cluster, "lone-broker"))
+    assert command == ["server", "--set", "controller.quorum.voters=ID@HOST:PORT,..."]
+    cluster.stop(1)
+    cluster.data(1).rename(cluster.data("lone"))
+    cluster.start(1, 2, 3)
+    wait_until_whole(cluster)
+    gone(cluster, "lone-broker")
+
+
+@pytest.mark.parametrize("code", ["address-unreachable", "safeguard-ignored"])
+def test_a_setting_is_corrected(system, code):
+    name, value = {
+        "address-unreachable": ("advertised.listeners", f"PLAINTEXT://127.0.0.1:{free_port()}"),
+        "safeguard-ignored": (
+            "listener.name.plaintext.oauthbearer.sasl.jaas.config",
+            "M required oauth.custom.claim.check=x;",
+        ),
+    }[code]
+    cluster = Cluster(system, ALONE, voters=1)
+    cluster.stop(1)
+    cluster.launch(1, {name: value})
+    told(cluster, code)
+    cluster.stop(1)
+    cluster.start(1)
+    gone(cluster, code)
+
+
+def test_replicas_that_were_placed_by_hand_are_spread_over_the_racks(system):
+    cluster = Cluster(system, IMPATIENT, voters=1, starts=False)
+    for node, rack in enumerate("aab", 1):
+        cluster.settings["broker.rack"] = rack
+        cluster.start(node)
+    wait_until_whole(cluster)
+    create(cluster, {"events": [1, 2]})
+    assert "dmq cluster balance --release" in cluster.dmq(*printed(told(cluster, "racks-not-spread")))
+    cluster.dmq("cluster", "balance", "--release")
+    gone(cluster, "racks-not-spread")
+    eventually(lambda: 3 in cluster.partitions("events")[0]["isr"])
+
+
+@pytest.mark.seconds(10)
+@pytest.mark.release
+def test_a_lost_voter_is_unregistered_and_removed(system):
+    cluster = Cluster(system, {**IMPATIENT, "dmq.balancer.lost.broker.ms": 1000})
+    wait_until_whole(cluster)
+    cluster.stop(3)
+    # A lost broker is a detail of its cause.
+    for start in ("broker unregister", "cluster remove-controller"):
+        cluster.dmq(*printed(told(cluster, "node-stopped", start), start))
+    gone(cluster, "node-stopped")
+
+
+@pytest.mark.seconds(10)
+@pytest.mark.parametrize(
+    "remedy",
+    [
+        "replace",
+        *(
+            pytest.param(one, marks=pytest.mark.release)
+            for one in ("add a broker", "lower the number of replicas")
+        ),
+    ],
+)
+def test_the_replicas_of_a_lost_broker_have_no_place(system, remedy):
+    cluster = with_brokers(system, {"dmq.balancer.lost.broker.ms": 1000}, 2, 3)
+    cluster.dmq("topic", "create", "events", "-p", 3, "-r", 3)
+    cluster.fill(10)
+    cluster.stop(3)
+    blocked, stopped = told(cluster, "balancer-blocked"), told(cluster, "node-stopped")
+    assert remedy in blocked["remedy"] + stopped["remedy"]
+    if remedy == "lower the number of replicas":
+        cluster.dmq("topic", "alter", "events", "-r", 2)
+    else:
+        cluster.start(4)
+        cluster.catch_up()
+    if remedy == "replace":
+        cluster.dmq(*printed(stopped, NEW=4))
+    else:
+        found = told(cluster, "node-stopped", "broker unregister")
+        cluster.dmq(*printed(found, "broker unregister"))
+    gone(cluster, "balancer-blocked")
+    assert len(cluster.dmq("consume", "events", "--exit").splitlines()) == 10
+
+
+def test_an_unregistered_broker_is_drained(system):
+    cluster = with_brokers(system, WITHOUT_BALANCER, 2, 3)
+    create(cluster, {"events": [3, 2]})
+    cluster.fill(10)
+    cluster.stop(3)
+    cluster.wait_offline(3)
+    cluster.dmq("broker", "unregister", 3)
+    cluster.catch_up()
+    cluster.dmq(*printed(told(cluster, "broker-unregistered")))
+    gone(cluster, "broker-unregistered")
+    assert len(cluster.dmq("consume", "events", "--exit").splitlines()) == 10
+
+
+@pytest.mark.release
+def test_a_replica_catches_up(system):
+    cluster = with_brokers(system, {**WITHOUT_BALANCER, "min.insync.replicas": 1}, 2)
+    cluster.dmq("topic", "create", "events", "-r", 2)
+    cluster.throttle(1000)
+    cluster.catch_up()
+    cluster.stop(2)
+    cluster.fill(8000)
+    cluster.launch(2)
+    assert "dmq topic describe" in told(cluster, "out-of-sync")["remedy"]
+    eventually(lambda: re.search(r"2: \d+ records", cluster.dmq("topic", "describe")))
+    cluster.throttle(None)
+    gone(cluster, "out-of-sync")
+
+
+@pytest.mark.release
+@pytest.mark.seconds(20)
+def test_a_paused_node_goes_on(system):
+    cluster = with_brokers(system, {}, 2)
+    cluster.running[2].send_signal(signal.SIGSTOP)
+    assert told(cluster, "node-silent")["nodes"] == [2]
+    cluster.running[2].send_signal(signal.SIGCONT)
+    gone(cluster, "node-silent")
+
+
+@pytest.mark.release
+@pytest.mark.seconds(15)
+def test_stopped_voters_are_started(system):
+    cluster = Cluster(system)
+    wait_until_whole(cluster)
+    cluster.stop(2, 3, kills=True)
+    # The findings about the quorum's leader, silent voters and a bare majority are details of their causes.
+    assert "start voters 2, 3" in told(cluster, "no-majority", "quorum has no leader")["remedy"]
+    cluster.start(2)
+    found = told(cluster, "node-stopped", "after the loss of another voter")
+    assert "voter 3 does not follow the metadata" in found["details"]
+    cluster.start(3)
+    gone(cluster, "node-stopped")
