@@ -47,7 +47,8 @@ def test_records_that_an_unclean_election_has_cut_are_restored(system):
     found = told(cluster, "node-stopped", "impossible, dmq topic elect-leaders")
     cluster.dmq(*printed(found, "topic elect-leaders")[:4])
     cluster.start(2)
-    assert "dmq set-aside list" in told(cluster, "records-truncated")["remedy"]
+    remedy = told(cluster, "records-truncated")["remedy"]
+    assert "dmq set-aside list" in remedy and "when broker 2 restarts" in remedy
     assert "events" in cluster.dmq(*printed(told(cluster, "records-set-aside")))
     cluster.dmq("set-aside", "restore", "events", "--to", "events")
     cluster.dmq("set-aside", "discard", "events", "--execute")
@@ -61,7 +62,7 @@ def test_records_that_an_unclean_election_has_cut_are_restored(system):
 
 @pytest.mark.seconds(10)
 def test_stray_folders_are_listed_and_removed(system):
-    data = system.new_path("data")
+    data = system.new_path("user's data")
     cluster = Cluster(system, {**ALONE, "log.dirs": data}, voters=1)
     create(cluster, {"events": [1]})
     write(cluster, ["events"])

@@ -152,6 +152,10 @@ def test_nodes_that_boot_with_wrong_clocks_wait_for_the_third(system):
     assert cluster.served() == ALL
     cluster.carry_out("clock-unknown")
     eventually(lambda: cluster.stored() == [0, 0, ALL])
+    cluster.start(3)
+    cluster.dmq("config", "set", "--broker", "all", "dmq.clock.wait.ms=")
+    cluster.catch_up()
+    eventually(lambda: not cluster.finding("clock-unknown"))
 
 
 @pytest.mark.seconds(15)

@@ -153,7 +153,7 @@ def test_fewer_voters_need_a_command_and_do_not_grow_back(system):
     site.stop(1)
     site.start(1)
     for _ in range(2):
-        site.dmq(*site.await_health(1, r"dmq (cluster add-controller \d)")[1].split())
+        site.dmq(*site.await_health(1, r"dmq (cluster add-controller \d --address \S+:\d+)")[1].split())
     site.check_whole()
     assert site.log(1).count("the quorum grows") == 1
 

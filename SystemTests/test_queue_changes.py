@@ -205,7 +205,7 @@ def test_a_mistyped_dead_letter_topic_is_named(system):
     site.dmq("topic create dlq.jbos")
     assert "group.enable=true" in jobs.describe()["problem"]
     found = finding(system, site.address, "queue-problem")
-    assert "dmq queue describe" in found["remedy"] and "dmq group delete" in found["remedy"]
+    assert "dmq queue describe jobs;" in found["remedy"] and "dmq group delete" in found["remedy"]
     assert "group.enable=true" in site.dmq("queue describe jobs")
     site.dmq("group delete jobs")
     wait_until_gone(system, site.address, "queue-problem")

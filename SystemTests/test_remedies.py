@@ -3,13 +3,14 @@
 import json
 import re
 import signal
+import time
 
 import pytest
 
 from clusters import ALONE, WITHOUT_BALANCER, Cluster
 from damaged_logs import create
 from harness import SECURED
-from health_reports import finding, findings, gone, printed, told, wait_until_gone
+from health_reports import codes, finding, findings, gone, printed, told, wait_until_gone
 from scripts.ports import free_port
 from scripts.waiting import eventually
 
@@ -201,3 +202,25 @@ def test_stopped_voters_are_started(system):
     assert "voter 3 does not follow the metadata" in found["details"]
     cluster.start(3)
     gone(cluster, "node-stopped")
+
+
+@pytest.mark.release
+def test_a_listed_controller_without_a_broker_votes_again(system):
+    cluster = Cluster(system, starts=False)
+    cluster.launch(3, {"process.roles": "controller", "controller.listener.names": "PLAINTEXT"}, name="voter")
+    cluster.start(1, 2)
+    wait_until_whole(cluster)
+    eventually(lambda: "votes no more" in cluster.dmq("cluster", "remove-controller", 3, status=None))
+    cluster.dmq(*printed(told(cluster, "voters-differ")))
+    gone(cluster, "voters-differ")
+
+
+@pytest.mark.release
+def test_founders_that_are_killed_have_not_lost_their_volumes(system):
+    cluster = Cluster(system)
+    # Nodes review what they have heard once a second, and would forget it after five anyway.
+    time.sleep(1.2)
+    cluster.stop(2, 3, kills=True)
+    end = time.monotonic() + 4
+    while time.monotonic() < end:
+        assert "voters-lost-volumes" not in codes(system, cluster.bootstrap)

@@ -67,13 +67,14 @@ extension Finding {
                     + "that a new leader lacked",
                 remedy:
                     "dmq set-aside list shows what is kept of them, and the broker's log names the partitions"
+                    + "; this report ends after a day, or when broker \(broker) restarts"
             )
         case .strays(let byteCount):
             let size = sizeText(byteCount)
             return Finding(
                 .strayFolders, .advice, .disk,
                 "\(name) keeps \(size) in stray folders, which the metadata do not give to this broker",
-                remedy: "du -sh \(path)/*-stray")
+                remedy: "du -sh \(shellWord(path))/*-stray")
         case .offline:
             return finding(.diskFailed, "is offline: it has failed", "\(repair); then restart the broker")
         case .slow: return finding(.diskSlow, "is slow: its disk stalls", repair)
@@ -82,10 +83,15 @@ extension Finding {
             var full = finding(
                 .diskFull, "is full and accepts no records",
                 "free some space, lower the retention of large topics, or add a disk")
-            full.details = ["\(free >> 20) MiB are free; it needs more than dmq.disk.reserve.bytes"]
+            full.details = [
+                "\(free >> 20) MiB are free; it needs more than dmq.disk.reserve.bytes",
+                "deleted segments keep their space for file.delete.delay.ms",
+            ]
             return full
         case .nearlyFull:
-            return Finding(.diskNearlyFull, .advice, .disk, "\(name) is nearly full", remedy: "dmq log-dirs")
+            return Finding(
+                .diskNearlyFull, .advice, .disk, "\(name) is nearly full", remedy: "dmq log-dirs --partitions"
+            )
         }
     }
 }

@@ -53,8 +53,8 @@ extension Finding {
         return Finding(
             .clockUnknown, .advice, .broker,
             "nothing is deleted by age for dmq.clock.wait.ms, because no node knows the time of "
-                + "\(brokerList(brokers)); if the other clocks are right, end the wait and then unset the "
-                + "setting again", remedy: endOfWait,
+                + "\(brokerList(brokers)); if the other clocks are right, end the wait, and unset the "
+                + "setting again when all brokers are back", remedy: endOfWait,
             nodes: brokers)
     }
 
@@ -103,7 +103,8 @@ extension Finding {
             .logStartsLate, .atRisk, .partitions,
             "broker \(broker) lacks old records that the other replicas keep",
             remedy: "to copy them again, stop it while the others are in sync, remove the folders of these "
-                + "partitions, and run dmq cluster adopt; to delete them everywhere, run dmq topic trim",
+                + "partitions, and run dmq cluster adopt; to delete them everywhere, run dmq topic trim "
+                + "TOPIC:PARTITION --before-offset N, where N is the name of its first segment",
             nodes: [broker], partitions: partitions)
     }
 

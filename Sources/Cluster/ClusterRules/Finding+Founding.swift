@@ -108,12 +108,14 @@ extension Finding {
     }
 
     /// Running nodes are voters only in the settings.
-    public static func ofListedObservers(_ ids: [Int32]) -> Finding? {
+    /// - Parameter address: that of the first, which the command cannot find out unless it is a broker.
+    public static func ofListedObservers(_ ids: [Int32], address: String?) -> Finding? {
         guard let first = ids.first else { return nil }
         return Finding(
             .votersDiffer, .advice, .quorum,
             "controller.quorum.voters names \(idList("node", ids)), but the quorum does not",
-            remedy: "dmq cluster add-controller \(first)", nodes: ids)
+            remedy: "dmq cluster add-controller \(first)"
+                + (address.map { " --address \(shellWord($0))" } ?? ""), nodes: ids)
     }
 
     private static func nodeList(_ nodes: [NodeStanding]) -> String { idList("node", nodes.map(\.nodeID)) }

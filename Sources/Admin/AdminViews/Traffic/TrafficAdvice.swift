@@ -159,9 +159,6 @@ struct TrafficAdvice {
 
     /// A line for a shell. The name of a rack may have any characters.
     static func command(_ target: String, _ setting: String, _ value: String) -> String {
-        let pair = "\(setting)=\(value)"
-        let isPlain = pair.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-=,/:".contains($0)) }
-        let escaped = pair.unicodeScalars.map { $0 == "'" ? "'\\''" : String($0) }.joined()
-        return "dmq config set \(target) " + (isPlain ? pair : "'\(escaped)'")
+        "dmq config set \(target) " + shellWord("\(setting)=\(value)")
     }
 }

@@ -92,6 +92,8 @@ final class FoundingWatch {
         troubleTime =
             controller.hasLeader && !lacksVoter
             ? nil : troubleTime ?? core.lane.moment(afterMilliseconds: Self.troubleMilliseconds)
+        // The founders were empty a moment ago. If they are killed now, they have not lost their volumes.
+        if troubleTime == nil, controller.hasData { heard = heard.filter(\.value.standing.hasData) }
         let own = standing
         // A node that has lost its metadata cannot name an origin in Raft's requests, so it must not wait.
         let isUrgent = own.origin == nil && !own.hasLeader
@@ -234,7 +236,11 @@ final class FoundingWatch {
         return .ofUnlistedVoters(unlisted, node: core.nodeID)
     }
 
-    var findings: [Finding] { [problem, .ofListedObservers(controller.listedObservers)].compactMap(\.self) }
+    var findings: [Finding] {
+        let ids = controller.listedObservers
+        let address = core.configuration.voters.first { $0.nodeID == ids.first }?.address.description
+        return [problem, .ofListedObservers(ids, address: address)].compactMap(\.self)
+    }
 
     private func logProblem() {
         let problem = problem
