@@ -110,6 +110,34 @@ def test_a_frozen_disk_stops_neither_the_other_nor_the_metadata(system, back_end
         broker.kill()
 
 
+@needs_root
+@pytest.mark.seconds(5)
+def test_rolls_on_a_frozen_disk_stop_no_lane_before_the_verdict(system):
+    with second_disk(system) as disk:
+        good, bad = system.new_path("data"), disk / "data"
+        settings = {"dmq.lanes": 1, "dmq.disk.timeout.ms": 600_000, "log.segment.bytes": 1 << 20}
+        broker = system.broker(settings, f"{good},{bad}")
+        client = {"bootstrap.servers": broker.address}
+        for topic, folder in ("healthy", good), ("rolling", bad):
+            prefer(broker.address, topic, 1, folder)
+            create(system, broker.address, topic, 1)
+        producer = Producer({**client, "linger.ms": 0, "batch.num.messages": 1})
+        producer.produce("rolling", b"first")
+        assert producer.flush(PATIENCE_SECONDS) == 0
+        with Writer(client, "healthy", 50) as healthy:
+            with frozen(system, disk):
+                for _ in range(5):
+                    producer.produce("rolling", bytes(600_000))
+                for _ in range(3):
+                    healthy.advance()
+                assert producer.flush(0) == 5
+            assert producer.flush(PATIENCE_SECONDS) == 0
+        assert len(list(bad.glob("rolling-0/*.log"))) == 5
+        expect_all(client, healthy)
+        system.expect_no_damage(broker.address)
+        assert broker.stop() == 0
+
+
 @pytest.mark.seconds(5)
 def test_offloaded_writes_leave_intact_segments_and_indexes(system):
     with tmpfs(system, 512) as disk:

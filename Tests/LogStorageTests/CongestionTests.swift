@@ -10,7 +10,6 @@ struct CongestionTests {
 
     init() throws {
         fixture = try JournalFixture(logCount: 3, offloadsWrites: true)
-        // A roll would wait for the write.
         var settings = fixture.logs[0].configuration
         (settings.segmentByteCount, settings.maximumBatchByteCount) = (20 << 20, 20 << 20)
         fixture.logs[0].updateConfiguration(settings)

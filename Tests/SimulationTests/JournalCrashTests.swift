@@ -29,7 +29,7 @@ struct JournalCrashTests {
         "replayed appendBehindSync", "replayed revocation", "restored entries", "truncations of live entries",
         "beginnings", "deleted segments", "recycled files", "compacted records", "moves back", "kills",
         "creations with the same ID", "creations with another ID", "orderly stops", "overtaken frames",
-        "lost tails", "evictions",
+        "lost tails", "evictions", "several queued rolls",
     ]
 
     /// Runs `body` on a new simulation, and checks that nothing of it is left afterwards.

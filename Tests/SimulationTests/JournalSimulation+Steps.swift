@@ -78,6 +78,7 @@ extension JournalSimulation {
             if case .tooManyOpenFiles = error { return note("no file left") }
             throw error
         }
+        if log.commit.rolls.count > 1 { count("several queued rolls") }
         if durably { model.requestedOffset = end }
         if !defers { model.undeferredOffset = end }
     }

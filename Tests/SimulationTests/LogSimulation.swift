@@ -158,6 +158,7 @@ final class LogSimulation {
             return UniqueID(high: nextID, low: nextID)
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
+        queue.offloadsWrites = seed % 4 == 2
         let lane = LogLane(
             queue: queue, timeSource: clock,
             journals: Journals(options: journalOptions, makeRunner: SimulatedJobRunner.maker(queue)))

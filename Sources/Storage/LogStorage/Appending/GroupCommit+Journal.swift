@@ -25,7 +25,7 @@ extension GroupCommit {
     /// Starts a sync of the active segment that no append waits for.
     /// - Returns: false if a write or sync is in flight already, or none is needed.
     func syncInBackground() -> Bool {
-        guard let queue, failure?.meansNoRoom ?? true, progress.tickets.isEmpty,
+        guard let queue, !isFailureFinal, progress.tickets.isEmpty,
             progress.segmentEndOffset < writtenEndOffset, tail.isEmpty || canQueueTail
         else { return false }
         let token = addTicket(.journal, endOffset: writtenEndOffset)

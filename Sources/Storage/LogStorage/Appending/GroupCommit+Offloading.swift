@@ -3,17 +3,23 @@ internal import RecordFormat
 internal import Synchronization
 internal import SystemIO
 
-/// A write of a log's tail and of its first pending appends, on a thread of the disk. The appends stay
-/// pending until the lane has taken its result.
+/// A job that changes a log's files on a thread of the disk.
 struct OffloadedWrite {
+    enum Content {
+        /// The tail and the first pending appends, which stay pending until the lane has taken the result.
+        case appends(sliceCount: Int, SegmentExtent, aborts: TransactionIndexWrite?)
+        case roll(QueuedRoll)
+    }
+
     let job: OffloadedJob
     let token: CompletionToken
-    let sliceCount: Int
-    let extent: SegmentExtent
+    let content: Content
     let start: UInt64
     /// The bytes that waited for the disk at the start, with its own.
     let queuedByteCount: Int
     var hasEnded = false
+
+    var sliceCount: Int { if case .appends(let count, _, _) = content { count } else { 0 } }
 }
 
 // On a node with several disks the lane does not write segments itself; see `AppendQueue.offloadsWrites`.
@@ -40,23 +46,58 @@ extension GroupCommit {
 
     /// Brings this log's part of `LogDirectory.offloadedByteCount` up to date.
     func countOffloadedBytes() {
-        let count = offloaded == nil ? 0 : pendingByteCount
+        let count = offloaded == nil ? 0 : rolls.reduce(pendingByteCount) { $0 + $1.byteCount }
         let change = count - exchange(&countedByteCount, with: count)
         disk.directory.offloadedByteCount.add(change, ordering: .relaxed)
     }
 
-    func offload(_ batches: [BufferSlice], _ extent: SegmentExtent) {
-        let (file, token, unwritten) = (file, newToken(), tail.contents)
+    func offload(_ batches: [BufferSlice], _ extent: SegmentExtent) throws(IOError) {
+        let (file, unwritten, aborts) = (file, tail.contents, try takeAborts())
         let slices = unwritten.map { [$0.bytes] + batches } ?? batches
         let position = unwritten?.position ?? extent.position
         invariant(position + Int64(tail.byteCount) == extent.position, "an append does not follow the tail")
-        let job = OffloadedJob { () throws(IOError) in try file.write(slices, at: position) }
-        offloaded = OffloadedWrite(
-            job: job, token: token, sliceCount: batches.count, extent: extent, start: disk.now,
-            queuedByteCount: disk.directory.offloadedByteCount.load(ordering: .relaxed) + extent.byteCount)
+        let job = OffloadedJob { () throws(IOError) in
+            try file.write(slices, at: position)
+            try aborts?.perform()
+        }
+        submit(
+            track(
+                job, .appends(sliceCount: batches.count, extent, aborts: aborts), byteCount: extent.byteCount)
+        )
+    }
+
+    private func takeAborts() throws(IOError) -> TransactionIndexWrite? {
+        if segment.unwrittenAborts.isEmpty { return nil }
+        return try segment.transactionIndex.prepareWrite(of: exchange(&segment.unwrittenAborts, with: []))
+    }
+
+    /// Writes the aborted transactions of the pending appends on this thread.
+    func writeAborts() throws(IOError) {
+        try segment.transactionIndex.append(contentsOf: exchange(&segment.unwrittenAborts, with: []))
+    }
+
+    /// Makes `job` the write in flight.
+    func track(_ job: OffloadedJob, _ content: OffloadedWrite.Content, byteCount: Int) -> OffloadedWrite {
+        let write = OffloadedWrite(
+            job: job, token: newToken(), content: content, start: disk.now,
+            queuedByteCount: disk.directory.offloadedByteCount.load(ordering: .relaxed) + byteCount)
+        offloaded = write
         disk.jobCount += 1
         countOffloadedBytes()
-        queue?.perform(job, on: file, token, self)
+        return write
+    }
+
+    func submit(_ write: OffloadedWrite) { queue?.perform(write.job, on: file, write.token, self) }
+
+    /// Blocks until a write has ended, and takes over the files and index entries that it has made.
+    /// - Returns: its error.
+    func finish(_ write: OffloadedWrite) -> IOError? {
+        let error = write.job.finish()
+        switch write.content {
+        case .appends(_, _, let aborts): if let aborts { segment.transactionIndex.adopt(aborts) }
+        case .roll(let roll): takeResults(of: roll)
+        }
+        return error
     }
 
     /// Stops tracking the write in flight, without waiting for it.
@@ -68,10 +109,12 @@ extension GroupCommit {
     }
 
     /// Blocks until a write whose appends were lost has ended, so that it cannot follow the cut.
-    func awaitLostWrite() { if hasFailed { _ = takeOffloadedWrite()?.job.finish() } }
+    func awaitLostWrite() { if hasFailed, let write = takeOffloadedWrite() { _ = finish(write) } }
 
     func startUpkeep() {
-        guard upkeepToken == nil, hasFile, let queue, let job = segment.makeUpkeepJob() else { return }
+        guard upkeepToken == nil, rolls.isEmpty, hasFile, let queue, let job = segment.makeUpkeepJob() else {
+            return
+        }
         let token = newToken()
         upkeepToken = token
         disk.jobCount += 1
@@ -109,5 +152,14 @@ extension PartitionLog {
     func checkDiskAnswers() throws(LogError) {
         guard commit.offloadsWrites, directory.activity.isHangingNow || commit.isCongested else { return }
         throw .diskHangs(path: directory.path)
+    }
+}
+
+extension IOError {
+    /// Whether an operation on the way of an append was only refused: the disk is full, descriptors have run
+    /// out, or the log's folder was removed. What was written before can still be synced.
+    var sparesEarlierAppends: Bool {
+        meansNoRoom
+            || operation != .sync && operation != .syncDirectory && (meansNoHandle || errno == .noSuchFile)
     }
 }

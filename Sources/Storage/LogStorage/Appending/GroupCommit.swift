@@ -27,7 +27,7 @@ final class GroupCommit: AppendCompletionHandler {
     private var openedFile: (any File)?
     private(set) var segment: LogSegment
     private(set) var pendingPosition: Int64
-    private var pending: [BufferSlice] = []
+    private(set) var pending: [BufferSlice] = []
     /// Whether all pending appends may go to the tail instead of the file.
     var mayDeferWrite = false
     var tail = MemoryTail()
@@ -40,6 +40,11 @@ final class GroupCommit: AppendCompletionHandler {
     }
     /// See GroupCommit+Offloading.swift.
     var offloaded: OffloadedWrite?
+    /// The rolls that follow the pending appends, oldest first.
+    var rolls: [QueuedRoll] = []
+    /// The job that was in flight at `abandon`. It may create files, so it must end before the log's folder
+    /// gives its name up.
+    private(set) var abandonedJob: OffloadedJob?
     var upkeepToken: CompletionToken?
     var countedByteCount = 0
     /// Whether the next write is synced in its segment, even if the journal could take it.
@@ -48,7 +53,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// The bytes written since the last sync began that the journal does not have.
     private(set) var uncoveredByteCount = 0
     /// The syncs of a new log that must complete before its first write; see `PendingLogCreation`.
-    private var creationSyncs: FileSyncs?
+    var creationSyncs: FileSyncs?
     /// Whether an unsynced append needs a sync that has not been started yet.
     private var wantsSync = false
     /// The end of the last append that wants a sync. It may be unwritten when an earlier one starts.
@@ -80,6 +85,8 @@ final class GroupCommit: AppendCompletionHandler {
     let disk: LaneDisk
     private var nextToken: UInt64 = 0
     private(set) var failure: IOError?
+    /// Whether `failure` has also ended the syncs of earlier appends.
+    private(set) var isFailureFinal = false
     /// The number of write or sync failures that have lost appends.
     private(set) var failureCount = 0
     /// When the pending appends reach this size, they are written at once instead of at the next `flush`.
@@ -113,7 +120,7 @@ final class GroupCommit: AppendCompletionHandler {
         writtenEndOffset = previous.writtenEndOffset
         progress = previous.progress
         uncoveredByteCount = previous.uncoveredByteCount
-        failure = previous.failure
+        (failure, isFailureFinal) = (previous.failure, previous.isFailureFinal)
         self.queue = queue
         self.disk = disk
     }
@@ -144,18 +151,14 @@ final class GroupCommit: AppendCompletionHandler {
     /// Whether a write or sync has failed. Nothing more is written until `reset` sets the new log end.
     var hasFailed: Bool { failure != nil }
 
+    var hasUnwritten: Bool { !pending.isEmpty || !rolls.isEmpty }
+
     var isIdle: Bool {
-        pending.isEmpty && tail.write == nil && progress.isIdle && offloaded == nil && upkeepToken == nil
+        !hasUnwritten && tail.write == nil && progress.isIdle && offloaded == nil && upkeepToken == nil
     }
 
     /// Whether it is idle, and no flush is due that would start a sync.
     var isAtRest: Bool { isIdle && !isFlushNoted }
-
-    /// For how long the oldest sync or offloaded write has been in flight, in nanoseconds; 0 without one.
-    var requestAge: UInt64 {
-        let now = disk.now
-        return now - min(progress.tickets.first?.start ?? now, offloaded?.start ?? now)
-    }
 
     /// Queues the record batches in `slice` after all earlier appends. Their offsets must already be
     /// assigned.
@@ -165,11 +168,15 @@ final class GroupCommit: AppendCompletionHandler {
         _ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false, mayDefer: Bool = false
     ) {
         invariant(endOffset > queuedEndOffset, "an append does not advance the log end offset")
+        queuedEndOffset = endOffset
+        if durably { wantSync(mayDelay: mayDelay) }
+        guard rolls.isEmpty else {
+            lastRoll.append(slice)
+            return noteFlush()
+        }
         mayDeferWrite = durably && mayDefer && (mayDeferWrite || pending.count == offloaded?.sliceCount ?? 0)
         pending.append(slice)
         pendingByteCount += slice.byteCount
-        queuedEndOffset = endOffset
-        if durably { wantSync(mayDelay: mayDelay) }
         // Write now, but leave the sync to `flush`, so that all appends until then share one sync.
         if pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount { writeEarly() }
         noteFlush()
@@ -218,18 +225,18 @@ final class GroupCommit: AppendCompletionHandler {
             if let earlyFailure { throw earlyFailure }
             try writePending(waits: waits)
         } catch {
-            fail(error)
+            fail(error, isFinal: !error.sparesEarlierAppends)
+            if !isFailureFinal { reportWrites() }
             return false
         }
         if disk.offloadsWrites, !waits { startUpkeep() }
         let isHeld = holdsSync && canSync
         if isHeld { isFlushNoted = true } else { syncActiveSegment(queue) }
-        if hasUnreportedWrites {
-            hasUnreportedWrites = false
-            log?.commitAdvanced()
-        }
+        reportWrites()
         return isHeld
     }
+
+    private func reportWrites() { if exchange(&hasUnreportedWrites, with: false) { log?.commitAdvanced() } }
 
     /// Whether a sync of the active segment is requested and can start now.
     private var canSync: Bool {
@@ -237,16 +244,25 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     private func writePending(waits: Bool = false) throws(IOError) {
-        if let hasEnded = offloaded?.hasEnded {
-            guard hasEnded || waits else { return countOffloadedBytes() }
-            try finishOffloadedWrite()
+        while true {
+            if let hasEnded = offloaded?.hasEnded {
+                guard hasEnded || waits else { return countOffloadedBytes() }
+                try finishOffloadedWrite()
+            }
+            if !pending.isEmpty { try writeToActiveSegment(waits: waits) }
+            if rolls.isEmpty || !pending.isEmpty { return }
+            let roll = makeRollJob()
+            if !waits { return submit(roll) }
         }
-        if pending.isEmpty { return }
+    }
+
+    private func writeToActiveSegment(waits: Bool) throws(IOError) {
         let extent = SegmentExtent(
             segmentBaseOffset: segment.baseOffset, position: pendingPosition, byteCount: pendingByteCount,
-            endOffset: queuedEndOffset)
+            endOffset: rolls.isEmpty ? queuedEndOffset : rolls[0].segment.baseOffset)
+        let hasAborts = !segment.unwrittenAborts.isEmpty
         var journaled = usableJournal
-        if let taker = journaled, mayDeferWrite, reserveTail(for: extent, taker) {
+        if let taker = journaled, mayDeferWrite, !hasAborts, reserveTail(for: extent, taker) {
             if stage(pending, extent, taker) {
                 deferPending(extent, taker)
                 forgetPending()
@@ -254,9 +270,10 @@ final class GroupCommit: AppendCompletionHandler {
             }
             journaled = nil
         }
-        if offloadsWrites, !waits { return offload(pending, extent) }
+        if offloadsWrites, !waits { return try offload(pending, extent) }
         try writeTail()
         try file.write(pending, at: pendingPosition)
+        if hasAborts { try writeAborts() }
         cover(pending, extent, by: journaled)
         forgetPending()
         noteWritten(extent)
@@ -264,12 +281,18 @@ final class GroupCommit: AppendCompletionHandler {
 
     private func finishOffloadedWrite() throws(IOError) {
         guard let write = takeOffloadedWrite() else { return }
-        if let error = write.job.finish() { throw error }
-        dropTail()
-        cover(Array(pending.prefix(write.sliceCount)), write.extent, by: usableJournal)
-        pending.removeFirst(write.sliceCount)
-        pendingByteCount -= write.extent.byteCount
-        noteWritten(write.extent)
+        if let error = finish(write) { throw error }
+        switch write.content {
+        case .appends(let sliceCount, let extent, _):
+            dropTail()
+            cover(Array(pending.prefix(sliceCount)), extent, by: usableJournal)
+            pending.removeFirst(sliceCount)
+            pendingByteCount -= extent.byteCount
+            noteWritten(extent)
+        case .roll:
+            let roll = rolls.removeFirst()
+            (pending, pendingByteCount, mayDeferWrite) = (roll.appends, roll.byteCount, false)
+        }
     }
 
     /// The journal helps only if all earlier records are durable or about to be. Otherwise the segment needs
@@ -359,7 +382,7 @@ final class GroupCommit: AppendCompletionHandler {
         guard let ticket = progress.completeSync(at: index) else { return }
         finishSync(ticket)
         log?.commitAdvanced()
-        if !pending.isEmpty || wantsSync { noteFlush() }
+        if hasUnwritten || wantsSync { noteFlush() }
     }
 
     private func finishSync(_ ticket: SyncProgress.Ticket) {
@@ -374,10 +397,13 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// After a write has found the disk full, the syncs and journal entries of earlier appends go on. Any
     /// other error is final.
-    func fail(_ error: IOError) {
-        guard failure?.meansNoRoom ?? true else { return }
-        failure = error
-        if !error.meansNoRoom { cancelSyncs() }
+    func fail(_ error: IOError) { fail(error, isFinal: !error.meansNoRoom) }
+
+    private func fail(_ error: IOError, isFinal: Bool) {
+        if isFailureFinal { return }
+        (failure, isFailureFinal) = (error, isFinal)
+        if isFinal { cancelSyncs() }
+        rolls = []
         earlyFailure = nil
         forgetPending()
         if offloaded?.hasEnded == true { awaitLostWrite() }
@@ -408,40 +434,18 @@ final class GroupCommit: AppendCompletionHandler {
     /// A new log writes no append before they are durable.
     func sync(_ files: FileSyncs, for purpose: SyncProgress.Purpose) {
         invariant(pending.isEmpty && tail.isEmpty, "\(pendingByteCount) bytes pending at a \(purpose)")
-        guard let queue else { return }
+        guard let queue, !isFailureFinal else { return }
         files.submit(to: queue, addTicket(purpose, endOffset: writtenEndOffset, files: files), self)
         if purpose == .creation { creationSyncs = files }
     }
 
-    /// The file has all queued appends on return. Throws if a write or sync has failed.
-    func drainWrites() throws(IOError) {
-        // Not through the queue, because a thread that does not own it may be rolling the log.
-        if let syncs = creationSyncs, !pending.isEmpty {
-            do { try syncs.perform() } catch { fail(error) }
-            creationSyncs = nil
-        }
-        while failure == nil, !pending.isEmpty { flush(waits: true) }
-        endUpkeep()
-        if let failure { throw failure }
-        try writeTail()
+    /// Makes further writes go to the empty file of a new segment. No append may be pending.
+    func begin(_ segment: LogSegment) {
+        invariant(pending.isEmpty && tail.isEmpty, "rolling with \(pendingByteCount) bytes pending")
+        (openedFile, self.segment, pendingPosition) = (segment.openedFile, segment, 0)
     }
 
-    /// Waits until all queued appends are written and no sync is in flight. Throws if a write or sync has
-    /// failed.
-    func drain() throws(IOError) {
-        try drainWrites()
-        if progress.awaitsJournal {
-            try journaled?.journal.wait { failure != nil || !progress.awaitsJournal }
-        }
-        while failure == nil, !progress.tickets.isEmpty || tail.write != nil {
-            queue?.poll(waitNanoseconds: nil)
-        }
-        if let failure { throw failure }
-        // An observer may have appended meanwhile.
-        try writeTail()
-    }
-
-    /// Makes further appends go to a new segment. No append may be pending.
+    /// Makes further appends go to the end of `segment`. No append may be pending.
     func switchSegment(to segment: LogSegment) throws(IOError) {
         invariant(pending.isEmpty && tail.isEmpty, "switching files with \(pendingByteCount) bytes pending")
         openedFile = try segment.file()
@@ -464,14 +468,15 @@ final class GroupCommit: AppendCompletionHandler {
         wantsSync = wantsSync && syncedEndOffset < endOffset
         wantedEndOffset = min(wantedEndOffset, endOffset)
         mayDelaySync = false
-        failure = nil
+        (failure, isFailureFinal) = (nil, false)
         if wantsSync { noteFlush() }
     }
 
     /// Stops all writes, syncs and notifications because the log is no longer used. Completions of requests
     /// in flight are ignored.
     func abandon() {
-        _ = takeOffloadedWrite()
+        if let write = takeOffloadedWrite() { abandonedJob = write.job }
+        rolls = []
         forgetUpkeep()
         queue = nil
         log = nil

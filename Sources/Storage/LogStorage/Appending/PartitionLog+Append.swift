@@ -215,24 +215,19 @@ extension PartitionLog {
 
     // MARK: Adding validated batches
 
-    /// Rolls the segment if the append does not fit, and preallocates disk space for it. Also throws if
-    /// earlier appends fail to be written during the roll, because the new append was validated as following
-    /// them.
+    /// Rolls the segment if the append does not fit, and preallocates disk space for it.
     /// - Parameter isCopy: whether the records come from another log, where they can be read again.
     private func makeRoom(
         for byteCount: Int, lastOffset: Offset, timestamp: Timestamp, now: Timestamp, isCopy: Bool
     ) throws(LogError) {
-        let endOffset = logEndOffset
-        var active = segments.active
+        var active = lastSegment
         // The active segment is already sealed if an earlier roll failed halfway on a full disk.
         if active.isSealed
             || active.mustRoll(
                 before: byteCount, lastOffset: lastOffset, timestamp: timestamp, now: now, configuration)
         {
-            try admitAppend()
-            try roll(now: now)
-            guard logEndOffset == endOffset else { throw .noSpace(path: directory.path) }
-            active = segments.active
+            try rollForAppend(now: now)
+            active = lastSegment
         }
         active.wasUsed = true
         if !commit.hasFile { try reopenActiveSegment() }
@@ -256,14 +251,18 @@ extension PartitionLog {
     private func recordAppendedBatch(_ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer)
         throws(LogError)
     {
-        let segment = segments.active
+        let segment = lastSegment
         segment.noteBatch(header, indexInterval: configuration.indexIntervalByteCount)
         guard header.hasProducerID, header.attributes.isControl,
             let marker = TransactionMarker(
                 inBatch: buffer.bytes(position..<position + header.byteCount), header: header)
         else { return producers.update(header) }
         do {
-            try producers.takeMarker(marker, header, transactionIndex: segment.transactionIndex)
+            let isDeferred = commit.offloadsWrites
+            try producers.takeMarker(marker, header) { aborted throws(IOError) in
+                if isDeferred { return segment.unwrittenAborts.append(aborted) }
+                try segment.transactionIndex.append(aborted)
+            }
         } catch {
             throw takeBack(because: error)
         }
@@ -304,70 +303,6 @@ extension PartitionLog {
                 let bytes = try? builder.finish(compressor: Compressor())
             else { throw .unexpectedOffset(found: batch.baseOffset, expected: logEndOffset) }
             _ = try appendAsFollower(BufferSlice(IOBuffer(copying: bytes)), durably: durably)
-        }
-    }
-
-    // MARK: Rolls
-
-    // A roll does not wait for the disk. Its syncs run in the background, and until they have completed no
-    // record of the new segment counts as synced and the recovery point does not advance.
-
-    /// Ends the active segment and begins the next at the log's end.
-    public func roll() throws(LogError) {
-        try checkChangeable()
-        try roll(now: lane.now)
-    }
-
-    func roll(now: Timestamp) throws(LogError) {
-        try checkDiskAnswers()
-        try directory.writing {
-            try commit.drainWrites()
-            // A write has just failed, and the log is not yet truncated to remove the lost appends.
-            if cutTarget != nil { throw LogError.noSpace(path: directory.path) }
-            guard segments.active.byteCount > 0 else { return }
-            isUntouched = false
-            let oldFile = try segments.active.file()
-            var syncs = FileSyncs()
-            syncs.add(directory: try place.openDirectory())
-            let outcome = Result { try replaceActiveSegment(now: now, syncs) }
-            // The syncs follow also after an error, because the old segment may be sealed by then.
-            if !commit.disk.mayHoldFiles {
-                try syncs.perform()
-                syncs = FileSyncs()
-            }
-            // Even if all its batches are synced: sealing has changed its size.
-            syncs.add(oldFile)
-            commit.sync(syncs, for: .roll)
-            try outcome.get()
-        }
-    }
-
-    private func replaceActiveSegment(now: Timestamp, _ syncs: FileSyncs) throws(IOError) {
-        try segments.active.seal(deferring: syncs)
-        try writeProducerSnapshot(at: logEndOffset, sync: false)
-        let new = try createSegment(now: now)
-        // The journal acknowledges records without a sync of this file, and the sync of a directory need not
-        // write the inodes of its files.
-        syncs.add(try new.file())
-        segments.append(new)
-        try commit.switchSegment(to: new)
-    }
-
-    /// Creates an empty segment at the log end offset.
-    private func createSegment(now: Timestamp) throws(IOError) -> LogSegment {
-        let names = try place.openDirectory()
-        do throws(IOError) {
-            return try LogSegment.create(
-                baseOffset: logEndOffset, place: place, configuration: configuration, now: now,
-                jitter: lane.nextJitter(below: configuration.segmentJitterMilliseconds))
-        } catch {
-            guard error.errno.meansNoSpace || error.meansNoHandle else { throw error }
-            // Remove the half-created files. After a truncation their base offset could lie inside another
-            // segment, and recovery would take them for a segment of the log.
-            try RecordRemoval(.neverAcknowledged, from: place).removeSegment(
-                logEndOffset, withSnapshot: false)
-            try names.sync()
-            throw error
         }
     }
 }

@@ -13,6 +13,9 @@ struct Truncations {
     private(set) var count = 0
     /// Why the running or the unfinished truncation removes records.
     var reason = RemovalReason.divergence
+    /// The producer state at a queued roll that has failed, until the log is cut there. The files could not
+    /// give that state if the cause is a removed folder.
+    var producersAtRoll: (offset: Offset, state: ProducerStates)?
 
     var isUnfinished: Bool { cutTarget != nil || startTarget != nil }
 
@@ -22,7 +25,7 @@ struct Truncations {
     mutating func beginCut(at offset: Offset) { (cutTarget, count) = (offset, count + 1) }
     mutating func endCut() { cutTarget = nil }
     mutating func beginRestart(at offset: Offset) {
-        (startTarget, cutTarget, count) = (offset, nil, count + 1)
+        (startTarget, cutTarget, producersAtRoll, count) = (offset, nil, nil, count + 1)
     }
     mutating func endRestart() { startTarget = nil }
 }
@@ -146,7 +149,11 @@ extension PartitionLog {
                 try file.sync(.data)
             }
             try syncCut(cutFile) { [self] error in
-                if error != nil { truncations.requireCut(at: offset) }
+                if error == nil {
+                    truncations.producersAtRoll = nil
+                } else {
+                    truncations.requireCut(at: offset)
+                }
                 then(error)
             }
         } catch {
@@ -162,7 +169,11 @@ extension PartitionLog {
         cleaning.noteTruncation(to: endOffset)
         leaderEpochs.truncateFromEnd(endOffset)
         snapshots.forget(above: endOffset)
-        try rebuildProducers(upTo: endOffset)
+        if let known = truncations.producersAtRoll, known.offset == endOffset {
+            restoreProducers(known.state)
+        } else {
+            try rebuildProducers(upTo: endOffset)
+        }
         truncations.endCut()
         checkOffsets()
     }

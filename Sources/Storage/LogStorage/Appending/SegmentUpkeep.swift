@@ -25,8 +25,9 @@ final class SegmentUpkeep {
     fileprivate struct Running {
         let job: OffloadedJob
         let allocation: Range<Int64>?
-        let offsets: (own: OffsetIndex, copy: OffsetIndex)?
-        let times: (own: TimeIndex, copy: TimeIndex)?
+        /// The copies of the indexes that the job appends to.
+        let offsets: OffsetIndex?
+        let times: TimeIndex?
     }
 
     /// The entries that no job has taken yet.
@@ -57,9 +58,9 @@ extension LogSegment {
         let wanted = exchange(&upkeep.wantedByteCount, with: 0)
         let allocation = wanted > allocatedByteCount ? allocatedByteCount..<wanted : nil
         let entries = exchange(&upkeep.entries, with: [])
-        let offsets = openedOffsetIndex.flatMap { own in own.copy(adding: entries.count).map { (own, $0) } }
-        let times = openedTimeIndex.flatMap { own in own.copy(adding: entries.count).map { (own, $0) } }
-        let job = OffloadedJob { [offsets = offsets?.1, times = times?.1] () throws(IOError) in
+        let offsets = openedOffsetIndex?.copy(adding: entries.count)
+        let times = openedTimeIndex?.copy(adding: entries.count)
+        let job = OffloadedJob { () throws(IOError) in
             for entry in entries { _ = entry.store(offsets, times) }
             if let allocation { try file.allocate(allocation) }
         }
@@ -71,8 +72,8 @@ extension LogSegment {
     func endUpkeepJob() {
         guard let running = upkeep?.running.take() else { return }
         let failure = running.job.finish()
-        if let (own, copy) = running.times { own.adoptEntries(of: copy) }
-        if let (own, copy) = running.offsets { own.adoptEntries(of: copy) }
+        if let copy = running.times { openedTimeIndex?.adoptEntries(of: copy) }
+        if let copy = running.offsets { openedOffsetIndex?.adoptEntries(of: copy) }
         mayHaveFullIndex = true
         guard let allocation = running.allocation else { return }
         // Also after a failure, because writes then take the space.

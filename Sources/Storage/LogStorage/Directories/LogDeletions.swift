@@ -19,6 +19,8 @@ final class LogDeletions {
         let partition: TopicPartition
         let path: String
         let target: String
+        /// The log's last write, which may still create files under `path`.
+        let lastJob: OffloadedJob?
     }
 
     /// A closed log whose directory may still have the partition's name.
@@ -61,10 +63,9 @@ final class LogDeletions {
         log.discardJournalEntries()
         let name = LogLayout.directoryName(log.partition, keepsFiles ? .stray : .delete, id: id)
         let target = LogLayout.path(log.directory.path, name)
-        entries.append(
-            Entry(
-                log: log, rename: Rename(partition: log.partition, path: log.path, target: target),
-                keepsFiles: keepsFiles))
+        let rename = Rename(
+            partition: log.partition, path: log.path, target: target, lastJob: log.commit.abandonedJob)
+        entries.append(Entry(log: log, rename: rename, keepsFiles: keepsFiles))
         entryCounts[log.partition, default: 0] += 1
         schedule(in: log.directory)
     }
@@ -156,6 +157,7 @@ final class LogDeletions {
         var failure: IOError?
         do throws(IOError) {
             for rename in renames {
+                _ = rename.lastJob?.finish()
                 try directory.removedFiles.restoreFolder(rename.path)
                 try directory.fileSystem.rename(rename.path, to: rename.target)
                 count += 1

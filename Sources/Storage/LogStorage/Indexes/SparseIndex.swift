@@ -37,10 +37,18 @@ public final class SparseIndex<Entry: SparseIndexEntry> {
         self.baseOffset = baseOffset
     }
 
-    /// See `MappedIndex.copy`.
-    func copy(adding count: Int) -> SparseIndex? {
-        guard let copied = core.copy(adding: count) else { return nil }
-        let copy = SparseIndex(copied, baseOffset)
+    /// See `MappedIndex.copy(adding:)`.
+    func copy(adding count: Int) -> SparseIndex? { core.copy(adding: count).map(copy(with:)) }
+
+    /// A copy that another thread may change and seal, while this index is only read.
+    func copy() -> SparseIndex {
+        var copied = core
+        copied.wasRenamed(to: .fixed(path))
+        return copy(with: copied)
+    }
+
+    private func copy(with core: MappedIndex) -> SparseIndex {
+        let copy = SparseIndex(core, baseOffset)
         copy.newest = newest
         return copy
     }

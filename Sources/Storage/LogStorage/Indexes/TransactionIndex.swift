@@ -10,7 +10,7 @@
 //       34
 //
 // Last offsets rise strictly from entry to entry, and last stable offsets never fall. A segment without
-// aborted transactions has no such file. Entries are written one by one, without preallocation; a partial
+// aborted transactions has no such file. Entries are written without preallocation; a partial
 // entry left by a crash is ignored. There is no checksum. Recovery rebuilds the entries of the part of the
 // log that it scans, from the batch headers, the markers and the transactions open before them.
 
@@ -76,7 +76,7 @@ public final class TransactionIndex {
         /// The first entry with an unknown version (not 0), for `damage` to report.
         var strangeVersion: (index: Int, version: Int16)?
         var entries: [AbortedTransaction] = []
-        /// Scratch space in which an entry is encoded before it is written.
+        /// Scratch space in which an entry is encoded for its digest.
         let buffer = IOBuffer(byteCount: entryByteCount)
     }
 
@@ -147,7 +147,9 @@ public final class TransactionIndex {
     }
 
     /// Updates the stored path after a rename. Needed because the file is opened on first use.
-    public func wasRenamed(to path: String) { place = .fixed(path) }
+    public func wasRenamed(to path: String) { wasRenamed(to: .fixed(path)) }
+
+    func wasRenamed(to place: FilePlace) { self.place = place }
 
     /// Opens the index file on first use.
     private func load() throws(IOError) {
@@ -270,39 +272,49 @@ public final class TransactionIndex {
     /// consumers would see aborted records. Throws `invalidArgument` if its last offset is not above the
     /// previous entry's.
     public func append(_ transaction: AbortedTransaction) throws(IOError) {
+        try append(contentsOf: [transaction])
+    }
+
+    func append(contentsOf transactions: [AbortedTransaction]) throws(IOError) {
+        let write = try prepareWrite(of: transactions)
+        defer { adopt(write) }
+        try write.perform()
+    }
+
+    /// Prepares an append for another thread. The index may only be read until `adopt`.
+    func prepareWrite(of transactions: [AbortedTransaction]) throws(IOError) -> TransactionIndexWrite {
         invariant(!isSealed, "append to the sealed index \(path)")
         let count = try entryCount()
-        if count > 0, transaction.lastOffset <= entry(count - 1).lastOffset {
+        if count > 0, let first = transactions.first, first.lastOffset <= entry(count - 1).lastOffset {
             throw IOError(.write, path, .invalidArgument)
         }
-        if case .absent = state {
-            state = .appending(Appending(file: try fileSystem.open(path, .createNew), openedByteCount: 0))
+        guard (count + transactions.count) * Self.entryByteCount <= Self.maximumByteCount else {
+            throw IOError(.write, path, .fileTooLarge)
+        }
+        let file: (any File)? = if case .appending(let open) = state { open.file } else { nil }
+        return TransactionIndexWrite(
+            transactions, at: Int64(count * Self.entryByteCount), of: file, path: path, fileSystem)
+    }
+
+    /// Takes over the file that `write` has created, and its entries if it has succeeded.
+    func adopt(_ write: TransactionIndexWrite) {
+        if case .absent = state, let file = write.file {
+            state = .appending(Appending(file: file, openedByteCount: 0))
             directoryNeedsSync = true
             noteOpened()
         }
+        guard write.hasSucceeded else { return }
         guard case .appending(var open) = state else { invariantFailed("\(path) is not open for appending") }
-        let position = Int64(count * Self.entryByteCount)
-        guard position + Int64(Self.entryByteCount) <= Int64(Self.maximumByteCount) else {
-            throw IOError(.write, path, .fileTooLarge)
-        }
-        Self.store(transaction, open.buffer)
-        do throws(IOError) {
-            try open.file.write([BufferSlice(open.buffer)], at: position)
-        } catch {
-            // Truncate a partly written entry. If that fails too, readers ignore the partial entry.
-            try? open.file.truncate(to: position)
-            throw error
-        }
         // Clear `state` first, so that `open` holds the only reference to the array and appending does not
         // copy it.
         state = .absent
-        open.entries.append(transaction)
+        open.entries += write.entries
         state = .appending(open)
         changeCount += 1
     }
 
-    private static func store(_ transaction: AbortedTransaction, _ buffer: IOBuffer) {
-        var bytes = buffer.mutableBytes(0..<entryByteCount)
+    static func store(_ transaction: AbortedTransaction, _ buffer: IOBuffer, at start: Int = 0) {
+        var bytes = buffer.mutableBytes(start..<start + entryByteCount)
         bytes.storeBytes(of: currentVersion.bigEndian, toByteOffset: Field.version, as: Int16.self)
         store(transaction.producerID.rawValue, &bytes, Field.producerID)
         store(transaction.firstOffset.rawValue, &bytes, Field.firstOffset)
@@ -400,16 +412,15 @@ public final class TransactionIndex {
     }
 
     /// Syncs and closes the file; the index is then read-only. An index without entries gets no file.
-    public func seal() throws(IOError) { try seal(deferring: nil) }
+    public func seal() throws(IOError) {
+        if !isSealed { try sync() }
+        seal(deferring: FileSyncs())
+    }
 
-    /// - Parameter syncs: if given, takes the file instead of its sync, and must include the directory.
-    func seal(deferring syncs: FileSyncs?) throws(IOError) {
+    /// - Parameter syncs: takes the file instead of its sync, and must include the directory.
+    func seal(deferring syncs: FileSyncs) {
         guard !isSealed else { return }
-        if let syncs {
-            if let unsynced { syncs.add(unsynced.file) }
-        } else {
-            try sync()
-        }
+        if let unsynced { syncs.add(unsynced.file) }
         isSealed = true
         close()
     }

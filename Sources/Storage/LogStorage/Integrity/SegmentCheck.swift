@@ -43,7 +43,8 @@ public final class SegmentCheck: @unchecked Sendable {
         isOfLastSegment = segment === log.segments.active
         if !isSealed {
             // The indexes already have the entries of batches that wait to be written.
-            guard log.writtenEndOffset == log.logEndOffset, (try? log.checkDiskAnswers()) != nil,
+            guard log.writtenEndOffset == log.logEndOffset, log.commit.rolls.isEmpty,
+                (try? log.checkDiskAnswers()) != nil,
                 (try? log.writeTail()) != nil
             else { return nil }
             segment.extendDigests()

@@ -17,12 +17,18 @@ extension PartitionLog {
     /// only if a checkpoint will rely on the snapshot. Otherwise recovery detects a partly written one and
     /// replays the log.
     func writeProducerSnapshot(at offset: Offset, sync: Bool) throws(IOError) {
-        guard snapshots.newestOffset != offset else { return }
+        guard let draft = draftProducerSnapshot(at: offset) else { return }
+        try draft.write(sync: sync)
+        snapshots.noteWritten(at: offset, segments)
+    }
+
+    /// Encodes the producer state at `offset`, which must be the log end offset. Nil if it has a snapshot.
+    func draftProducerSnapshot(at offset: Offset) -> SnapshotDraft? {
+        guard snapshots.newestOffset != offset else { return nil }
         invariant(
             producers.mapEndOffset <= offset,
             "the producer state ends at \(producers.mapEndOffset), the log at \(offset)")
-        try SnapshotDraft(of: producers, at: offset, in: place, suffix: "").write(sync: sync)
-        snapshots.noteWritten(at: offset, segments)
+        return SnapshotDraft(of: producers, at: offset, in: place, suffix: "")
     }
 
     /// Syncs the first producer snapshot from `offset` on, as file work. A roll does not sync its snapshot,
@@ -70,9 +76,15 @@ extension PartitionLog {
         let built = try builder.build(
             segments: segments, logStartOffset: min(logStartOffset, checkpointed.logStartOffset),
             endOffset: endOffset)
-        producers.replace(with: built.producers)
+        restoreProducers(built.producers)
         integrity.leftovers.doubt(from: built.doubtfulOffset)
         snapshots.noteLoaded(built.snapshotOffset)
+    }
+
+    /// Goes back to an earlier producer state.
+    func restoreProducers(_ state: ProducerStates) {
+        producers.replace(with: state)
+        producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
         producers.onHighWatermarkUpdated(highWatermark)
     }
 

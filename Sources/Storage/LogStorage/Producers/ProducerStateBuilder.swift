@@ -144,8 +144,9 @@ struct ProducerStateBuilder {
             let isMissing =
                 rebuildFrom.map { header.baseOffset >= $0 } ?? false
                 && header.baseOffset > indexEnd ?? Offset(-1)
-            try producers.takeMarker(
-                marker, header, transactionIndex: isMissing ? segment.transactionIndex : nil)
+            try producers.takeMarker(marker, header) { aborted throws(IOError) in
+                if isMissing { try segment.transactionIndex.append(aborted) }
+            }
         }
         guard isRebuilt, segment.isSealed else { return }
         segment.extendDigests()
@@ -154,17 +155,18 @@ struct ProducerStateBuilder {
 }
 
 extension ProducerStates {
-    /// Applies a commit or abort marker to the producer state. Adds an aborted transaction to
-    /// `transactionIndex`.
+    /// Applies a commit or abort marker to the producer state.
+    /// - Parameter index: receives an aborted transaction, for the transaction index.
     mutating func takeMarker(
-        _ marker: TransactionMarker, _ header: RecordBatchHeader, transactionIndex: TransactionIndex?
+        _ marker: TransactionMarker, _ header: RecordBatchHeader,
+        index: (AbortedTransaction) throws(IOError) -> Void
     ) throws(IOError) {
         guard
             let completed = complete(
                 header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
         else { return }
-        if completed.isAborted, let transactionIndex {
-            try transactionIndex.append(
+        if completed.isAborted {
+            try index(
                 AbortedTransaction(
                     producerID: completed.producerID, firstOffset: completed.firstOffset,
                     lastOffset: completed.lastOffset,

@@ -351,6 +351,7 @@ public struct ProducerStates: Sendable {
     mutating func replace(with rebuilt: ProducerStates) {
         let forgotten = forgotten
         self = rebuilt
+        verifications.removeAll()
         if let (limit, offset) = forgotten { forget(below: limit, before: offset) }
     }
 

@@ -12,7 +12,7 @@ final class LogSegment {
     /// The size of the valid batches. The file may be longer because of preallocation.
     var byteCount: Int64
     /// Bytes of the file that are known to be allocated.
-    private(set) var allocatedByteCount: Int64
+    var allocatedByteCount: Int64
     let createdMilliseconds: Int64
     /// The random amount subtracted from `segment.ms` for this segment.
     var jitterMilliseconds: Int64
@@ -32,6 +32,8 @@ final class LogSegment {
     /// Set while other threads preallocate the file and store the index entries.
     var upkeep: SegmentUpkeep?
     var openedTransactionIndex: TransactionIndex?
+    /// Where writes are offloaded, the entries for the transaction index are written after their markers.
+    var unwrittenAborts: [AbortedTransaction] = []
     /// Whether the offset index is being rebuilt and still has its temporary name.
     private(set) var hasProvisionalIndex = false
     var health = SegmentHealth()
@@ -304,8 +306,9 @@ final class LogSegment {
         let step = min(max(allocatedByteCount, Self.smallestAllocation), max(largest, Self.pageByteCount))
         let generous = min(
             max(allocatedByteCount + step, needed), max(Int64(configuration.segmentByteCount), needed))
-        // Near the reserve the lane allocates, so that an append is refused before it has offsets.
-        if let upkeep, !place.directory.isShortOfSpace {
+        // Near the reserve the lane allocates, so that an append is refused before it has offsets. The
+        // segment of a queued roll has no file for that.
+        if let upkeep, !place.directory.isShortOfSpace || openedFile == nil {
             upkeep.wantedByteCount = generous
             return
         }
@@ -419,10 +422,15 @@ final class LogSegment {
         health.revision += 1
         try openedOffsetIndex?.seal(deferring: syncs)
         try openedTimeIndex?.seal(deferring: syncs)
-        try transactionIndex.seal(deferring: syncs)
+        sealTransactionIndex(deferring: syncs ?? FileSyncs())
+        dropUnreadableIndexes()
+    }
+
+    func sealTransactionIndex(deferring syncs: FileSyncs) {
+        invariant(unwrittenAborts.isEmpty, "\(filePath) is sealed without its last aborted transactions")
+        transactionIndex.seal(deferring: syncs)
         // From now on the entries come from the file, which may be damaged or gone.
         health.verifiedIndexes &= ~LogFileKind.transactionIndex.indexBit
-        dropUnreadableIndexes()
     }
 
     /// Drops indexes that could not be memory-mapped when sealed, so that the next read opens them again.
@@ -447,6 +455,7 @@ final class LogSegment {
         if isSealed { try openForAppend(configuration: configuration) }
         try resume()
         finishUpkeep()
+        unwrittenAborts = []
         try restartDigests()
         openedOffsetIndex?.truncate(removingFrom: offset)
         openedOffsetIndex?.truncate(removingFromPosition: position)
