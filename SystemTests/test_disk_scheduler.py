@@ -27,11 +27,6 @@ def produce(system, broker, words):
     return system.start("producer", system.dmq.with_name("dmq-bench"), *command.split())[0]
 
 
-def warm_up(system, broker):
-    """The scheduler recognizes a queue only after it has seen the disk without one."""
-    assert produce(system, broker, "--topic light --partitions 1 --rate 3 --records 12").wait(120) == 0
-
-
 @pytest.mark.parametrize(
     ("profile", "limit", "load"),
     [
@@ -42,7 +37,6 @@ def warm_up(system, broker):
 def test_the_limit_that_is_reached_is_named(system, profile, limit, load):
     with limited_volume(system, profile, "ext4") as volume:
         broker = system.broker(data=volume.path / "data")
-        warm_up(system, broker)
         producer = produce(system, broker, f"--buffer 2MiB {load}")
         wait_for(limit, lambda: re.search(rf"limit of {limit} \([^)]+\)$", dmq(system, broker, "log-dirs")))
         wait_for("the metric", lambda: metric(broker, "dmq_disk_limit_reached", f'limit="{limit}"'))
@@ -56,7 +50,6 @@ def test_the_limit_that_is_reached_is_named(system, profile, limit, load):
 def test_small_appends_leave_the_journal_of_a_disk_that_is_short_of_bytes(system, back_end):
     with limited_volume(system, "3000,4,700", "ext4") as volume:
         broker = system.broker({"dmq.io.back.end": back_end}, data=volume.path / "data")
-        warm_up(system, broker)
         # No log ever has the 32 KiB to sync that bypass the journal on any disk.
         load = "--partitions 12 --keys 1000 --batch 6KiB --buffer 1MiB --records 25000"
         assert produce(system, broker, load).wait(120) == 0

@@ -14,10 +14,10 @@ struct DiskSchedulerTests {
         private var counters = DiskCounters()
         private var now: UInt64 = 1 << 40
 
-        init(_ scheduler: DiskScheduler = DiskScheduler(DiskActivity())) {
+        init(_ scheduler: DiskScheduler = DiskScheduler(DiskActivity()), firstWaitMilliseconds: UInt64 = 1) {
             self.scheduler = scheduler
             counters.busyMilliseconds = 0
-            round(megabytes: 0, requests: 0, waitMilliseconds: 1, isBusy: false)
+            round(megabytes: 0, requests: 0, waitMilliseconds: firstWaitMilliseconds, isBusy: false)
         }
 
         func round(megabytes: Double, requests: UInt64, waitMilliseconds: UInt64, isBusy: Bool = true) {
@@ -52,6 +52,13 @@ struct DiskSchedulerTests {
         }
         #expect(counts[40..<200].allSatisfy { (25...70).contains($0) }, "\(counts)")
         #expect(counts.last == 0 && device.scheduler.use?.reachedLimits == [])
+    }
+
+    @Test("a queue is recognized although it has been there since the first sync")
+    func queueFromTheStart() {
+        let device = Device(firstWaitMilliseconds: 30)
+        for _ in 0..<8 { device.round(megabytes: 125, requests: 1000, waitMilliseconds: 30) }
+        #expect(device.scheduler.use?.reachedLimits == [.bytes])
     }
 
     @Test("a load that just fits with the bypass seldom queues")

@@ -135,7 +135,7 @@ public final class LogLane {
             && journals.allSatisfy { !$0.isReady || $0.mayDelay }
     }
 
-    /// When the paced syncs should start. All lanes get the same times for a disk.
+    /// When the paced syncs should start: at the next tick of any disk that has some. Lanes share the ticks.
     public func nextTick(after now: UInt64) -> UInt64 {
         let intervals = dirtyLogs.lazy.filter(\.commit.isPaced).map(\.directory.scheduler.tickNanoseconds)
         return intervals.min().map { (now / $0 + 1) * $0 } ?? now

@@ -44,6 +44,9 @@ struct DeviceModel {
     private static let busyShares = (beginning: 0.9, lasting: 0.5)
     /// Appends queue if they wait this many times as long as without a queue, and some more.
     private static let queuedWait = (factor: 3.0, seconds: 0.002)
+    /// The first waits may already include a queue, as after a restart under load. If the disk is really
+    /// slower than this, `leastWait` rises while it is not busy.
+    private static let longestFirstWait = 0.004
     /// Smaller requests use up no volume's bytes, and larger ones no volume's requests.
     private static let balancedRequestByteCounts = 16_384.0...65_536.0
     /// The change of `directRate` in a round: while bytes are short, while they just suffice, and for an
@@ -62,7 +65,7 @@ struct DeviceModel {
     /// Takes the shortest wait of a round. A sync that had nothing to write must not count forever.
     mutating func noteLeastWait(_ wait: Double) {
         if wait < leastWait {
-            leastWait = leastWait.isFinite ? max(wait, leastWait / 2) : wait
+            leastWait = leastWait.isFinite ? max(wait, leastWait / 2) : min(wait, Self.longestFirstWait)
         } else if queuedRoundCount == 0 {
             leastWait = min(wait, leastWait * 1.01)
         }
