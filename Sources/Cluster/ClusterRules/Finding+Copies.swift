@@ -38,6 +38,6 @@ extension Finding {
                 + "as after a start from snapshots",
             remedy: "if the cluster still exists elsewhere, stop these nodes and run "
                 + "dmq cluster detach --cluster-id ID on each; if these nodes replace it, run "
-                + "dmq restore \(url) --reclaim")
+                + "dmq restore \(shellWord(url)) --reclaim")
     }
 }
