@@ -14,6 +14,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from clusters import Cluster
 from harness import Broker
+from health_reports import gone, told
 from numbered_records import Reader, Writer
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from single_requests import ask
@@ -211,6 +212,27 @@ def test_a_follower_with_a_frozen_disk_copies_the_partitions_of_the_other(system
                     wait_for("records for all partitions", lambda: later.count > 30)
                 healthy.advance()
         expect_all(client, unlucky)
+        cluster.stop(*cluster.nodes, kills=True)
+
+
+@needs_root
+@pytest.mark.release
+@pytest.mark.seconds(20)
+def test_health_names_a_hanging_disk_until_it_is_repaired(system):
+    with second_disk(system) as disk:
+        settings = {"dmq.disk.timeout.ms": 2000, "dmq.broker.probation.ms": 1000}
+        cluster = Cluster(system, settings, starts=False)
+        cluster.launch(3, {"log.dirs": disk / "data", "metadata.log.dir": cluster.data(3)})
+        cluster.start(1, 2)
+        wait_for("node 3", lambda: cluster.is_ready(3))
+        create(system, cluster.bootstrap, "events", 3, "--replication-factor", 3)
+        with Writer(cluster.client_settings, "events", 30, 5000) as writer:
+            wait_for("records", lambda: have_records(disk / "data", "events", 3))
+            with frozen(system, disk):
+                assert "repair" in told(cluster, "disk-hangs", "broker 3 is demoted")["remedy"]
+                writer.advance()
+            gone(cluster, "disk-hangs")
+        expect_all(cluster.client_settings, writer)
         cluster.stop(*cluster.nodes, kills=True)
 
 
