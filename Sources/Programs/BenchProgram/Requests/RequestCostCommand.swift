@@ -80,7 +80,9 @@ struct RequestCostCommand {
         }
         _ = try series(of: Self.warmUpCount)
         var best = try series(of: count)
-        for _ in 0..<Self.repetitionCount where best.allocationsPerRequest > 0.25 {
+        // More than this in the first series shows a burst, which counts references too.
+        let quietRate = 50 / Double(count)
+        for _ in 0..<Self.repetitionCount where best.allocationsPerRequest > quietRate {
             let next = try series(of: count / 4)
             if next.allocationsPerRequest < best.allocationsPerRequest { best = next }
         }
