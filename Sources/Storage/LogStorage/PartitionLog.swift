@@ -300,13 +300,13 @@ public final class PartitionLog {
         commit.requestSync()
     }
 
-    /// Blocks until all appends made before this call are durable. Throws if an append was lost because the
-    /// disk is full. Appends that the observer makes during this call may remain unsynced.
+    /// Blocks until all appends made before this call are durable. Throws if an append was lost, as on a
+    /// full disk. Appends that the observer makes during this call may remain unsynced.
     public func syncNow() throws(LogError) {
         try checkChangeable()
         let lossesBefore = commit.failureCount
         try drainAndSync()
-        guard commit.failureCount == lossesBefore else { throw .noSpace(path: directory.path) }
+        guard commit.failureCount == lossesBefore else { throw interruption }
     }
 
     /// Blocks until all appends that remain in the log are durable. Throws if a failed write has lost appends
@@ -322,7 +322,7 @@ public final class PartitionLog {
                 try commit.drain()
             }
         }
-        if cutTarget != nil { throw .noSpace(path: directory.path) }
+        if cutTarget != nil { throw interruption }
     }
 
     /// `writtenEndOffset` or `syncedEndOffset` has grown.
@@ -331,6 +331,7 @@ public final class PartitionLog {
     /// A write or sync has failed. Appends from `writtenEndOffset` on are lost.
     func commitFailed(_ error: IOError) {
         let reason = directory.writeFailed(error)
+        truncations.lastFailure = reason
         let lostFrom = commit.writtenEndOffset
         logger.log(
             .error, "appends lost",
@@ -338,7 +339,7 @@ public final class PartitionLog {
                 LogField("partition", partition), LogField("fromOffset", lostFrom), LogField("reason", error),
             ])
         if directory.failure == nil, startTarget == nil {
-            // The disk is full: truncate the unwritten appends. The log continues once there is space.
+            // The write was only refused, as by a full disk: truncate the unwritten appends and go on.
             truncations.reason = .neverAcknowledged
             try? cutBack(to: lostFrom)
         }

@@ -272,6 +272,7 @@ extension PartitionLog {
     /// for lack of space too, it is retried before the next change to the log.
     private func takeBack(because error: IOError) -> LogError {
         let reason = directory.writeFailed(error)
+        truncations.lastFailure = reason
         if directory.failure == nil {
             truncations.requireCut(at: logEndOffset)
             try? checkChangeable()

@@ -20,7 +20,7 @@ extension PartitionLog {
         try directory.writing {
             try commit.drainWrites()
             // A write has just failed, and the log is not yet truncated to remove the lost appends.
-            if cutTarget != nil { throw LogError.noSpace(path: directory.path) }
+            if cutTarget != nil { throw interruption }
             guard segments.active.byteCount > 0 else { return }
             isUntouched = false
             let roll = SegmentRoll(of: self, now: now)
@@ -40,7 +40,7 @@ extension PartitionLog {
         guard commit.offloadsWrites, !segments.active.isSealed, !directory.isShortOfSpace else {
             try roll(now: now)
             // The append was validated as following the earlier ones, which the roll may have lost.
-            guard logEndOffset == endOffset else { throw .noSpace(path: directory.path) }
+            guard logEndOffset == endOffset else { throw interruption }
             return
         }
         if !commit.hasFile { try reopenActiveSegment() }

@@ -13,6 +13,8 @@ struct Truncations {
     private(set) var count = 0
     /// Why the running or the unfinished truncation removes records.
     var reason = RemovalReason.divergence
+    /// The last error that has lost appends, or has interrupted a truncation.
+    var lastFailure: LogError?
     /// The producer state at a queued roll that has failed, until the log is cut there. The files could not
     /// give that state if the cause is a removed folder.
     var producersAtRoll: (offset: Offset, state: ProducerStates)?
@@ -34,6 +36,8 @@ extension PartitionLog {
     var cutTarget: Offset? { truncations.cutTarget }
     var startTarget: Offset? { truncations.startTarget }
     var cutCount: Int { truncations.count }
+    /// The error for an operation that cannot go on because appends were lost or a truncation is unfinished.
+    var interruption: LogError { truncations.lastFailure ?? .noSpace(path: directory.path) }
 
     /// Removes all records from `offset` on, as a follower does when its log diverges from the
     /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
@@ -149,6 +153,7 @@ extension PartitionLog {
                 try file.sync(.data)
             }
             try syncCut(cutFile) { [self] error in
+                if let error { truncations.lastFailure = error }
                 if error == nil {
                     truncations.producersAtRoll = nil
                 } else {
@@ -157,7 +162,9 @@ extension PartitionLog {
                 then(error)
             }
         } catch {
-            throw suspect(directory.writeFailed(error))
+            let reason = directory.writeFailed(error)
+            truncations.lastFailure = reason
+            throw suspect(reason)
         }
     }
 
@@ -280,7 +287,7 @@ extension PartitionLog {
     func finishInterrupted() throws(LogError) {
         // The truncation must wait for I/O in flight, but only the thread that owns the I/O queue may wait.
         // On another thread, fail for now; a later call tries again.
-        if lane.isQueueAway && !commit.isIdle { throw .noSpace(path: directory.path) }
+        if lane.isQueueAway && !commit.isIdle { throw interruption }
         try directory.writing {
             if !commit.hasFailed { try commit.drain() }
             if let startTarget {
