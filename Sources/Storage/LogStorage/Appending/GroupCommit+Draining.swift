@@ -3,12 +3,6 @@ internal import SystemIO
 
 // The operations that block until a log's appends have arrived.
 extension GroupCommit {
-    /// For how long the oldest sync or offloaded write has been in flight, in nanoseconds; 0 without one.
-    var requestAge: UInt64 {
-        let now = disk.now
-        return now - min(progress.tickets.first?.start ?? now, offloaded?.start ?? now)
-    }
-
     /// The file has all queued appends on return. Throws if a write or sync has failed.
     func drainWrites() throws(IOError) {
         // Not through the queue, because a thread that does not own it may be rolling the log.

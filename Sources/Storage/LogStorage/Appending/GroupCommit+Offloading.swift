@@ -36,6 +36,12 @@ extension GroupCommit {
     /// copy of a move, which has no topic ID yet.
     var offloadsWrites: Bool { disk.offloadsWrites && log?.topicID?.isReserved == false }
 
+    /// For how long the oldest sync or offloaded write has been in flight, in nanoseconds; 0 without one.
+    var requestAge: UInt64 {
+        let now = disk.now
+        return now - min(progress.tickets.first?.start ?? now, offloaded?.start ?? now)
+    }
+
     /// Whether further appends would only pile up.
     var isCongested: Bool {
         guard let write = offloaded else { return false }
