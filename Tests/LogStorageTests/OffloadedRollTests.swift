@@ -164,4 +164,19 @@ struct OffloadedRollTests {
         fixture.disk.clock.advance(milliseconds: 510)
         #expect(log.commit.isCongested)
     }
+
+    @Test("an append that needs one roll too many is refused until the disk has caught up")
+    func tooManyRolls() throws {
+        let texts = Self.texts(2 * GroupCommit.maximumRollCount + 3)
+        for text in texts.dropLast() { try fixture.append(text, to: log) }
+        let endOffset = log.logEndOffset
+        let error = #expect(throws: LogError.self) { try fixture.append(texts[texts.count - 1], to: log) }
+        if case .diskHangs = error {} else { Issue.record("\(String(describing: error))") }
+        #expect(log.logEndOffset == endOffset && log.commit.rolls.count == GroupCommit.maximumRollCount)
+        fixture.settle()
+        try fixture.acknowledge(texts[texts.count - 1])
+        fixture.crash()
+        try fixture.start()
+        #expect(try fixture.texts() == ["first"] + texts)
+    }
 }

@@ -330,8 +330,7 @@ public final class PartitionLog {
 
     /// A write or sync has failed. Appends from `writtenEndOffset` on are lost.
     func commitFailed(_ error: IOError) {
-        let reason = directory.writeFailed(error)
-        truncations.lastFailure = reason
+        let reason = noteInterruption(by: error)
         let lostFrom = commit.writtenEndOffset
         logger.log(
             .error, "appends lost",

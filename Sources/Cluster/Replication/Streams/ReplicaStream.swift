@@ -216,7 +216,8 @@ public final class ReplicaStream {
 
     // MARK: Steps
 
-    /// Call it when the turn has written its appends: what it confirms no longer takes memory here.
+    /// Call it when the turn has flushed its appends. What it confirms is then written, or waits for a thread
+    /// of the disk, where the log's own limit on congestion bounds it.
     func takeStep(_ now: Duration) -> Step? {
         if now >= checkTime { checkSilence(now) }
         if state == .closed { return .close }

@@ -79,7 +79,7 @@ extension GroupCommit {
 
     /// Writes the aborted transactions of the pending appends on this thread.
     func writeAborts() throws(IOError) {
-        try segment.transactionIndex.append(contentsOf: exchange(&segment.unwrittenAborts, with: []))
+        if let write = try takeAborts() { try segment.transactionIndex.perform(write) }
     }
 
     /// Makes `job` the write in flight.

@@ -36,6 +36,10 @@ final class QueuedRoll {
 }
 
 extension GroupCommit {
+    /// Each queued roll holds a copy of the producer state, which the bytes of its appends do not account
+    /// for. An append that needs a further roll is refused.
+    static let maximumRollCount = 100
+
     var lastRoll: QueuedRoll { rolls[rolls.count - 1] }
 
     func enqueue(_ roll: QueuedRoll) {

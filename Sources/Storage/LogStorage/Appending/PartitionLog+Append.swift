@@ -69,7 +69,7 @@ extension PartitionLog {
             configuration.timestampType == .logAppendTime
             ? Timestamp(context.timeSource.clusterTime().forRecords) : .none
         let timestamp = logAppendTime == .none ? summary.maxTimestamp : logAppendTime
-        try makeRoom(
+        let segment = try makeRoom(
             for: batches.byteCount, lastOffset: logEndOffset + (summary.recordCount - 1),
             timestamp: timestamp, now: now, isCopy: false)
         if leaderEpoch > leaderEpochs.latest?.epoch ?? .none {
@@ -96,7 +96,7 @@ extension PartitionLog {
                 RecordBatch.setMaxTimestamp(header.maxTimestamp, in: &bytes)
             }
             header.baseOffset = nextOffset
-            try recordAppendedBatch(header, at: position, of: batches.buffer)
+            try recordAppendedBatch(header, at: position, of: batches.buffer, in: segment)
             nextOffset = header.nextOffset
             position += header.byteCount
         }
@@ -166,7 +166,7 @@ extension PartitionLog {
     private func append(
         _ batches: BufferSlice, _ summary: AppendSummary, durably: Bool, mayDeferWrite: Bool = false
     ) throws(LogError) -> Offset {
-        try makeRoom(
+        let segment = try makeRoom(
             for: batches.byteCount, lastOffset: summary.lastOffset, timestamp: summary.maxTimestamp,
             now: lane.now, isCopy: true)
         var position = batches.range.lowerBound
@@ -176,7 +176,7 @@ extension PartitionLog {
             if header.partitionLeaderEpoch > (leaderEpochs.latest?.epoch ?? .none) {
                 leaderEpochs.assign(header.partitionLeaderEpoch, header.baseOffset)
             }
-            try recordAppendedBatch(header, at: position, of: batches.buffer)
+            try recordAppendedBatch(header, at: position, of: batches.buffer, in: segment)
             nextOffset = header.nextOffset
             position += header.byteCount
         }
@@ -217,9 +217,10 @@ extension PartitionLog {
 
     /// Rolls the segment if the append does not fit, and preallocates disk space for it.
     /// - Parameter isCopy: whether the records come from another log, where they can be read again.
+    /// - Returns: the segment that takes the append.
     private func makeRoom(
         for byteCount: Int, lastOffset: Offset, timestamp: Timestamp, now: Timestamp, isCopy: Bool
-    ) throws(LogError) {
+    ) throws(LogError) -> LogSegment {
         var active = lastSegment
         // The active segment is already sealed if an earlier roll failed halfway on a full disk.
         if active.isSealed
@@ -232,7 +233,7 @@ extension PartitionLog {
         active.wasUsed = true
         if !commit.hasFile { try reopenActiveSegment() }
         if commit.offloadsWrites, active.upkeep == nil { active.upkeep = SegmentUpkeep() }
-        guard active.mustAllocate(for: byteCount, configuration) else { return }
+        guard active.mustAllocate(for: byteCount, configuration) else { return active }
         try directory.checkReserve(usesReserve: configuration.usesReserve)
         // The remaining space is for coordinators, whose clients give up sooner than a follower.
         if isCopy, directory.awaitsRoom, InternalTopic(name: partition.topic) == nil {
@@ -245,13 +246,13 @@ extension PartitionLog {
             throw directory.writeFailed(error)
         }
         directory.noteAllocation(active.allocatedByteCount - allocatedBefore)
+        return active
     }
 
     /// Updates indexes, producer state and the transaction index for a batch. Does not write the batch.
-    private func recordAppendedBatch(_ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer)
-        throws(LogError)
-    {
-        let segment = lastSegment
+    private func recordAppendedBatch(
+        _ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer, in segment: LogSegment
+    ) throws(LogError) {
         segment.noteBatch(header, indexInterval: configuration.indexIntervalByteCount)
         guard header.hasProducerID, header.attributes.isControl,
             let marker = TransactionMarker(
@@ -271,8 +272,7 @@ extension PartitionLog {
     /// Undoes an append that a full disk has interrupted, by truncating to the log end offset. If that fails
     /// for lack of space too, it is retried before the next change to the log.
     private func takeBack(because error: IOError) -> LogError {
-        let reason = directory.writeFailed(error)
-        truncations.lastFailure = reason
+        let reason = noteInterruption(by: error)
         if directory.failure == nil {
             truncations.requireCut(at: logEndOffset)
             try? checkChangeable()

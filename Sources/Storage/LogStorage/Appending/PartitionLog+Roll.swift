@@ -43,6 +43,9 @@ extension PartitionLog {
             guard logEndOffset == endOffset else { throw interruption }
             return
         }
+        guard commit.rolls.count < GroupCommit.maximumRollCount else {
+            throw .diskHangs(path: directory.path)
+        }
         if !commit.hasFile { try reopenActiveSegment() }
         commit.enqueue(QueuedRoll(of: self, now: now))
     }

@@ -14,7 +14,7 @@ struct Truncations {
     /// Why the running or the unfinished truncation removes records.
     var reason = RemovalReason.divergence
     /// The last error that has lost appends, or has interrupted a truncation.
-    var lastFailure: LogError?
+    fileprivate(set) var lastFailure: LogError?
     /// The producer state at a queued roll that has failed, until the log is cut there. The files could not
     /// give that state if the cause is a removed folder.
     var producersAtRoll: (offset: Offset, state: ProducerStates)?
@@ -38,6 +38,12 @@ extension PartitionLog {
     var cutCount: Int { truncations.count }
     /// The error for an operation that cannot go on because appends were lost or a truncation is unfinished.
     var interruption: LogError { truncations.lastFailure ?? .noSpace(path: directory.path) }
+
+    /// Reports a failed write to the log directory, and keeps the result as the `interruption`.
+    func noteInterruption(by error: any Error) -> LogError {
+        truncations.lastFailure = directory.writeFailed(error)
+        return interruption
+    }
 
     /// Removes all records from `offset` on, as a follower does when its log diverges from the
     /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
@@ -153,18 +159,16 @@ extension PartitionLog {
                 try file.sync(.data)
             }
             try syncCut(cutFile) { [self] error in
-                if let error { truncations.lastFailure = error }
-                if error == nil {
-                    truncations.producersAtRoll = nil
-                } else {
+                if let error {
+                    truncations.lastFailure = error
                     truncations.requireCut(at: offset)
+                } else {
+                    truncations.producersAtRoll = nil
                 }
                 then(error)
             }
         } catch {
-            let reason = directory.writeFailed(error)
-            truncations.lastFailure = reason
-            throw suspect(reason)
+            throw suspect(noteInterruption(by: error))
         }
     }
 

@@ -272,11 +272,11 @@ public final class TransactionIndex {
     /// consumers would see aborted records. Throws `invalidArgument` if its last offset is not above the
     /// previous entry's.
     public func append(_ transaction: AbortedTransaction) throws(IOError) {
-        try append(contentsOf: [transaction])
+        try perform(prepareWrite(of: [transaction]))
     }
 
-    func append(contentsOf transactions: [AbortedTransaction]) throws(IOError) {
-        let write = try prepareWrite(of: transactions)
+    /// Performs a prepared write on this thread.
+    func perform(_ write: TransactionIndexWrite) throws(IOError) {
         defer { adopt(write) }
         try write.perform()
     }
