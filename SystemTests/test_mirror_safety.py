@@ -6,10 +6,12 @@ import struct
 import pytest
 from confluent_kafka.admin import NewPartitions
 
+from cheating_proxy import FETCH, RequestProxy, api_key, client_id
 from harness import AUTHORIZER
 from mirror_sites import Site
 from relays import OldBroker
 from scripts.frames import request, text_field
+from scripts.ports import free_port
 from scripts.waiting import eventually
 
 QUICK = {"dmq.mirror.metadata.interval.ms": 50}
@@ -220,6 +222,28 @@ def test_offsets_do_not_expire_while_their_topic_is_mirrored(system):
     assert west.committed() == 7
     west.dmq("mirror failover m")
     eventually(lambda: west.committed() < 0)
+
+
+def test_a_reversal_goes_on_when_retention_deletes_what_it_is_about_to_compare(system):
+    port = free_port()
+
+    def expire_first(request, ask):
+        if (api_key(request), client_id(request)) == (FETCH, b"dmq"):
+            east.dmq("config set --topic t retention.ms=1")
+            eventually(lambda: not east.read())
+        return ask(request)
+
+    with RequestProxy(port, expire_first) as proxy:
+        east = Site(system, {"log.retention.check.interval.ms": 50}, ("PLAINTEXT", port, proxy.port))
+        west = Site(system)
+        east.create()
+        east.write("abc")
+        west.dmq(f"mirror create m --source 127.0.0.1:{proxy.port} --topic t")
+        eventually(lambda: west.field("endOffset") == [3])
+        west.dmq("mirror failover m")
+        west.dmq("mirror reverse m")
+        west.write("d")
+        eventually(lambda: east.text().endswith("d"))
 
 
 def test_a_reversal_does_not_overwrite_records_that_were_saved_earlier(system):

@@ -25,6 +25,7 @@ public struct MirrorReversal {
 
     private static let advice = "run the command again to go on"
     private static let partitionsPerCut = 500
+    private static let attemptCount = 5
 
     /// - Parameters:
     ///   - status: of the promoted mirror.
@@ -89,8 +90,7 @@ public struct MirrorReversal {
 
     /// Plans for the topics that an earlier run has not cut.
     /// - Parameter giveUp: called for each partition with the offsets that only the former source has, and
-    ///   the
-    ///   offset from which the partition is copied anew.
+    ///   the offset from which the partition is copied anew.
     private func planCuts(
         _ topics: [TopicDescription], _ known: MirrorStatus?,
         giveUp: (StoredBatches, Range<Offset>, Offset) async throws -> Void
@@ -204,21 +204,20 @@ public struct MirrorReversal {
         _ topic: TopicDescription, _ logs: (own: [StoredBatches], other: [StoredBatches]),
         _ sizes: LogSizes, _ giveUp: (StoredBatches, Range<Offset>, Offset) async throws -> Void
     ) async throws -> ManageMirrorRequest.Topic {
-        let (own, other) = logs
         let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
         let retention = try await TopicRetention(of: topic.name, former.client)
         var order = ManageMirrorRequest.Topic(name: topic.name)
-        for (index, log) in own.enumerated() {
+        func plan(_ index: Int, _ log: StoredBatches, _ other: StoredBatches) async throws {
             let end = log.offsets.upperBound
             var cut = try await log.commonEnd(
-                with: other[index], atMost: index < copied.count ? copied[index].endOffset : .zero)
+                with: other, atMost: index < copied.count ? copied[index].endOffset : .zero)
             let lost = cut..<end
             // Compaction may have removed earlier values in favour of those that are cut.
             if retention.compacts, log.offsets.overlaps(cut..<end) { cut = .zero }
             // Records that only the former source has deleted would be missing after the next promotion.
             let start = min(log.offsets.lowerBound, cut)
-            if start > other[index].offsets.lowerBound {
-                let isExpired = try await retention.mayHaveDeleted(other[index].batch(at: start - 1)) {
+            if start > other.offsets.lowerBound {
+                let isExpired = try await retention.mayHaveDeleted(other.batch(at: start - 1)) {
                     try await sizes.byteCount(of: log.partition, at: topic.partitions[index].leader)
                 }
                 if !isExpired { cut = .zero }
@@ -226,6 +225,18 @@ public struct MirrorReversal {
             try await giveUp(log, lost, cut)
             order.cutOffsets.append(cut.rawValue)
             order.endOffsets.append(end.rawValue)
+        }
+        for index in logs.own.indices {
+            var (own, other) = (logs.own[index], logs.other[index])
+            for attempt in 1... {
+                do {
+                    try await plan(index, own, other)
+                    break
+                } catch ClientError.positionOutOfRange where attempt < Self.attemptCount {
+                    // Retention goes on in both clusters.
+                    (own, other) = (try await own.withPresentStart(), try await other.withPresentStart())
+                }
+            }
         }
         return order
     }

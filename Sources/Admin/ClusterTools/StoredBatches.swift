@@ -12,6 +12,14 @@ struct StoredBatches {
     /// For each fetch.
     let limit: Duration
 
+    /// Without the records that were deleted meanwhile.
+    func withPresentStart() async throws -> StoredBatches {
+        let start = try await client.offsets([partition], .earliest)[partition]?.offset ?? offsets.lowerBound
+        return StoredBatches(
+            client: client, partition: partition,
+            offsets: min(start, offsets.upperBound)..<offsets.upperBound, limit: limit)
+    }
+
     /// Hands over the batches from an offset on, until `body` returns false.
     private func read(from offset: Offset, _ body: (RecordBatchHeader, BufferSlice) throws -> Bool)
         async throws
