@@ -13,6 +13,7 @@ import urllib.error
 import urllib.request
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from statistics import median
 
@@ -268,7 +269,14 @@ class Operator:
             else ["broker drain 4"]
         )
         for line in [*lines, "broker uncordon 4", "cluster balance --release", "cluster scrub"]:
-            self.east.do(line)
+            wait_for("the end of a probation", partial(self.do_unless_demoted, line), seconds=600, pause=5)
+
+    def do_unless_demoted(self, line):
+        """A stall of the machine can demote a broker, which then takes no replicas."""
+        system, options = self.east.system, ["--timeout", "100s", "-b", self.east.bootstrap]
+        finished = system.run(system.dmq, *line.split(), *options, seconds=PATIENCE_SECONDS)
+        assert finished.status == 0 or "is demoted" in finished.output, finished.output
+        return finished.status == 0
 
     def switch_sites(self):
         for source, target in (self.east, self.west), (self.west, self.east):
