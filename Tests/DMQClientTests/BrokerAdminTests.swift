@@ -1,5 +1,6 @@
-import DMQClient
 import Testing
+
+@testable import DMQClient
 
 @Suite("Admin calls at a real broker", .timeLimit(.minutes(3)))
 struct BrokerAdminTests {
@@ -13,6 +14,21 @@ struct BrokerAdminTests {
             #expect(try await admin.describeSettings(of: .group("g"), names: [name]).first?.value == "50000")
             let listed = Set(try await admin.listConfigResources())
             #expect(listed.isSuperset(of: [.topic("t"), .group("g"), .broker(1)]))
+        }
+    }
+
+    @Test("a client that has only looked at a topic does not bring it back after its deletion")
+    func deletedTopic() async throws {
+        try await BrokerUnderTest.embedded { client, _ in
+            let admin = Admin(client)
+            try await BrokerUnderTest.createTopic("gone", partitions: 1, client)
+            _ = try await client.topic("gone")
+            _ = try await admin.deleteTopics(["gone"])
+            for topic in try await admin.listDeletedTopics() { try await admin.purge(topic) }
+            let _: Void = try await client.perform { core, done in core.metadata.refresh(until: .max, done) }
+            // A creation would be answered after the one that the refresh had caused.
+            try await BrokerUnderTest.createTopic("later", partitions: 1, client)
+            #expect(Set(try await admin.describeTopics().keys) == ["later"])
         }
     }
 

@@ -9,6 +9,17 @@ import Testing
 @Suite struct ConsumerTests {
     private let place = TopicPartition(topic: "t", partition: 0)
 
+    @Test("a topic that was made again begins a new fetch session")
+    func sessionOfNewTopic() {
+        var session = FetchSession()
+        let epochs = [TopicID.clusterMetadata, .clusterMetadata, .none].map { id in
+            let entry = FetchSession.Entry(offset: .zero, leaderEpoch: .none, topicID: id)
+            defer { session.answered(sessionID: 7) }
+            return session.request([place: entry], ConsumerConfiguration()).sessionEpoch
+        }
+        #expect(epochs == [0, 1, 0])
+    }
+
     private func fill(_ broker: FakeBroker, count: Int, codec: CompressionCodec = .none, partition: Int = 0)
         throws
     {

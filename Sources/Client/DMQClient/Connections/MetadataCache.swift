@@ -157,16 +157,18 @@ final class MetadataCache {
         isStale = false
         let names = used.union(topicWaiters.keys).sorted()
         // The permission applies to all topics of a request, so it is given only if all unknown ones may be
-        // created.
-        let isMaking = names.allSatisfy { topics[$0] != nil || creatable.contains($0) }
+        // created. Without a need for it, it would bring back a known topic that has been deleted.
+        let unknown = names.filter { topics[$0] == nil }
+        let mayMake = unknown.allSatisfy(creatable.contains)
         let request = MetadataRequest(
             topics: names.map { MetadataRequest.MetadataRequestTopic(name: $0) },
-            allowAutoTopicCreation: isMaking)
+            allowAutoTopicCreation: mayMake && (!unknown.isEmpty || names.allSatisfy(creatable.contains)))
         // In version 0 an empty list means all topics; before version 4 every request creates topics.
-        let versions = (isMaking ? 1 : 4)...MetadataRequest.versions.upperBound
+        let versions = (mayMake ? 1 : 4)...MetadataRequest.versions.upperBound
         let attempt = core.attemptLimits(failureCount)
         core.send(
             request, to: connection, versions: versions,
+            adapt: { request, version in if version < 4 { request.allowAutoTopicCreation = true } },
             milliseconds: min(requestMilliseconds(core), attempt?.milliseconds ?? .max),
             connectMilliseconds: attempt?.connectMilliseconds
         ) { [weak self] result in

@@ -19,8 +19,15 @@ struct FetchSession {
     mutating func request(
         _ wanted: [TopicPartition: Entry], _ configuration: ConsumerConfiguration
     ) -> FetchRequest {
+        var said = epoch == 0 ? wanted : wanted.filter { told[$0.key] != $0.value }
+        // The broker would keep the partitions of a deleted topic beside those of its successor, and fail them.
+        if said.contains(where: { partition, entry in
+            told[partition].map { $0.topicID != entry.topicID } ?? false
+        }) {
+            reset()
+            said = wanted
+        }
         let isFull = epoch == 0
-        let said = isFull ? wanted : wanted.filter { told[$0.key] != $0.value }
         var topics: [String: FetchRequest.FetchTopic] = [:]
         for (partition, entry) in said.sorted(by: { $0.key.partition < $1.key.partition }) {
             topics[
