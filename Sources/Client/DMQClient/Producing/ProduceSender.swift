@@ -306,7 +306,8 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         case nil:
             for batch in open { succeed(batch, nil) }
         case .success(let answer):
-            for batch in open { settle(batch, answer) }
+            var next = 0
+            for batch in open { settle(batch, answer, &next) }
         case .failure(let error):
             for batch in open {
                 // With acks=0 a request that was sent has succeeded.
@@ -320,12 +321,9 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         pump()
     }
 
-    private func settle(_ batch: ProducerBatch, _ answer: Answer<ProduceResponse>) {
+    private func settle(_ batch: ProducerBatch, _ answer: Answer<ProduceResponse>, _ next: inout Int) {
         let partition = batch.queue.partition
-        let topic = answer.body.responses.first {
-            answer.version >= 13 ? $0.topicID == batch.topicID : $0.name == partition.topic
-        }
-        guard let found = topic?.partitionResponses.first(where: { $0.index == partition.partition }) else {
+        guard let found = answer.result(of: batch, &next) else {
             batch.mayBeWritten = true
             return fail(
                 batch,
