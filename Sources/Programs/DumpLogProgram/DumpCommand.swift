@@ -30,6 +30,7 @@ package enum DumpCommand {
         notes: [
             "Positions are bytes from the beginning of a file; times are milliseconds since 1970, UTC.",
             "--verify counts records that are only in a journal as damage. The next start restores them.",
+            "The options of kafka-dump-log work too, such as --files A,B and --deep-iteration.",
             "Exit status: 0 nothing is damaged, 1 something is, 2 used wrongly or a path cannot be read.",
         ])
 
@@ -37,7 +38,8 @@ package enum DumpCommand {
 
     private static let options = [
         CommandOption(
-            "print-data-log", .flag, summary: "print records: offset, timestamp, key, value, headers"),
+            "print-data-log", aliases: ["deep-iteration"], .flag,
+            summary: "print records: offset, timestamp, key, value, headers"),
         CommandOption("format", formats, summary: "how keys and values are printed (text)"),
         CommandOption("key-format", formats, summary: "how keys are printed"),
         CommandOption("value-format", formats, summary: "how values and the values of headers are printed"),
@@ -46,8 +48,11 @@ package enum DumpCommand {
         CommandOption(
             "cluster-metadata-decoder", .flag,
             summary: "as --print-data-log, and decode copies of __cluster_metadata too"),
+        CommandOption("offsets-decoder", .flag, summary: "the same for __consumer_offsets"),
+        CommandOption("transaction-log-decoder", .flag, summary: "the same for __transaction_state"),
+        CommandOption("share-group-state-decoder", .flag, summary: "the same for __share_group_state"),
         CommandOption(
-            "verify", .flag,
+            "verify", aliases: ["verify-index-only", "index-sanity-check"], .flag,
             summary: "check all files with their records; print only problems and a summary"),
         CommandOption("json", .flag, summary: "print JSON, one object a line"),
         CommandOption(
@@ -88,7 +93,8 @@ package enum DumpCommand {
         output sink: @escaping DumpOutput.Sink
     ) -> Int32 {
         do {
-            switch try CommandLineParser(description).parse(arguments) {
+            let words = try KafkaDumpHabits.rewrite(arguments) { errorSink("dmq-dump-log: \($0)\n") }
+            switch try CommandLineParser(description).parse(words) {
             case .help(let text):
                 try sink(text)
                 return 0

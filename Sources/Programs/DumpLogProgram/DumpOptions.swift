@@ -11,6 +11,11 @@ struct DumpOptions {
         case timestamp(Timestamp)
     }
 
+    private static let decoders: [(option: String, topic: InternalTopic)] = [
+        ("cluster-metadata-decoder", .clusterMetadata), ("offsets-decoder", .consumerOffsets),
+        ("transaction-log-decoder", .transactionState), ("share-group-state-decoder", .shareGroupState),
+    ]
+
     var paths: [String] = []
     var printsRecords = false
     var keyFormat = ByteFormat.text
@@ -37,8 +42,8 @@ struct DumpOptions {
     /// Reads what the parser has checked; throws what is wrong with it as a sentence.
     init(_ command: ParsedCommand) throws(CommandLineError) {
         paths = command.arguments
-        printsRecords = command.flag("print-data-log") || command.flag("cluster-metadata-decoder")
-        if command.flag("cluster-metadata-decoder") { assumedTopic = .clusterMetadata }
+        assumedTopic = Self.decoders.first { command.flag($0.option) }?.topic
+        printsRecords = command.flag("print-data-log") || assumedTopic != nil
         verifies = command.flag("verify")
         writesJSON = command.flag("json")
         showsProgress = !command.flag("no-progress")
