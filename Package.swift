@@ -133,6 +133,7 @@ let layers: [[Target]] = [
             name: "CMicrohttpd", pkgConfig: "libmicrohttpd", providers: [.apt(["libmicrohttpd-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
+        .systemLibrary(name: "CYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
         .systemLibrary(name: "CCurl"),
         .systemLibrary(name: "CExpat"),
         .systemLibrary(name: "CPCRE2"),
@@ -439,8 +440,15 @@ let layers: [[Target]] = [
             "BenchProgram",
             [
                 "Balancing", "Base", "CAllocationCounter", "CBaseline", "ClusterMetadata", "CommandLineKit",
-                "Coordinators", "DMQClient", "KafkaProtocol", "LogStorage", "Names", "ObjectStore",
-                "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO", "TextFormats",
+                "Coordinators", "DMQClient", "KafkaProtocol", "LoadGenerator", "LogStorage", "Names",
+                "ObjectStore", "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO",
+                "TextFormats",
+            ]),
+        library(
+            "LoadGenerator",
+            [
+                "Base", "CYAML", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
+                "RecordFormat", "SystemIO", "TextFormats",
             ]),
         executable("dmq-dump-log", ["DumpLogProgram", "SystemIO"]),
         library(
@@ -571,6 +579,7 @@ let package = Package(
                 "LogStorage", "Settings", "DMQClient", "ClusterTools", "AdminCommands", "CommandSupport",
                 "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram",
             ]),
+        tests("LoadGeneratorTests", ["Base", "DMQClient", "LoadGenerator", "RecordFormat", "SystemIO"]),
         .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),
     ],
     swiftLanguageModes: [.v6]

@@ -21,6 +21,10 @@ class Direction:
         self.byte_count = 0
         self._free_at = 0.0
 
+    def stall(self, seconds: float) -> None:
+        """Holds back what is sent from now on."""
+        self._free_at = time.monotonic() + seconds
+
     async def carry(self, source: socket.socket, target: socket.socket) -> None:
         loop = asyncio.get_running_loop()
         travelling: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()

@@ -1,4 +1,4 @@
-"""The web console in Chromium. tools/system-tests installs the browser for the tests of this file only."""
+"""The web console in Chromium. tools/system-tests installs the browser only for the tests that need it."""
 
 import pytest
 

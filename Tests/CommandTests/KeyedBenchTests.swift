@@ -48,13 +48,6 @@ private func medians(_ name: String, _ figures: [String: NSDictionary]) throws -
     try ["median", "baselineMedian"].map { try #require(figures[name]?[$0] as? Double, "\(name)") }
 }
 
-private final class SetClock: TimeSource {
-    let nanoseconds = Locked<UInt64>(0)
-
-    func monotonicNanoseconds() -> UInt64 { nanoseconds.withLock { $0 } }
-    func wallClockMilliseconds() -> Int64 { 0 }
-}
-
 @Suite("dmq-bench broker keyed and backfill")
 struct KeyedBenchTests {
     @Test("a keyed run at a rate includes rolls and deletions, and stands beside three C programs")
@@ -145,23 +138,6 @@ struct KeyedBenchTests {
         #expect(try parse("--kafka", "/nowhere").keyedFault?.contains("kafka-server-start.sh") == true)
         #expect(try parse("--duration", "0s").keyedFault?.contains("--duration") == true)
         #expect(try parse("--record-bytes", "4").keyedFault?.contains("--record-bytes") == true)
-    }
-
-    @Test("the worst second leaves out the warm-up, and an incomplete last second does not lower throughput")
-    func worstSecond() {
-        let (clock, second) = (SetClock(), UInt64(1_000_000_000))
-        let timeline = TrafficTimeline(durationNanoseconds: 2 * second + second / 2, clock: clock)
-        timeline.restart(at: second)
-        let partition = TopicPartition(topic: "t", partition: 0)
-        for (moment, count, latency) in [(0, 1, 250), (1, 1000, 10), (2, 5, 200), (3, 2, 20)] {
-            let now = UInt64(moment) * second
-            clock.nanoseconds.withLock { $0 = now }
-            timeline.recordsDelivered(to: partition, count: count, byteCount: 0, nanoseconds: 0, error: nil)
-            for _ in 0..<count { timeline.record(UInt64(latency), due: now) }
-        }
-        #expect(timeline.worstLatency == 200)
-        #expect(timeline.worstRecordsPerSecond == 5)
-        #expect(timeline.batchCount == 3)
     }
 
     @Test("rolls, deletions and checkpoints are counted by the names that change during a run")

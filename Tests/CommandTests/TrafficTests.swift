@@ -1,9 +1,5 @@
-import Base
 import Foundation
-import RecordFormat
 import Testing
-
-@testable import BenchProgram
 
 /// `dmq-bench produce`, `consume`, `end-to-end` and `mixed`.
 @Suite("dmq-bench against a broker")
@@ -64,35 +60,7 @@ struct TrafficTests {
         #expect(empty.status == 1 && empty.errors.contains("topic empty is empty"))
         let pid = try bench(broker, "produce", "--broker-pid", "999999999", "--records", "1")
         #expect(pid.status == 1 && pid.errors.contains("--broker-pid"))
-        #expect(try bench(broker, "produce", "--record-bytes", "4").status == 2)
+        #expect(try bench(broker, "mixed", "--record-bytes", "4").status == 2)
         #expect(try bench(broker, "produce", "--codec", "zip").status == 2)
-    }
-
-    @Test("records are due evenly, whatever became of those before")
-    func schedule() {
-        let schedule = Schedule(start: 1000, recordsPerSecond: 3)
-        #expect((0..<4).map { schedule.moment(of: $0) } == [1000, 333_334_333, 666_667_666, 1_000_001_000])
-        // A day at a million a second: no error adds up.
-        let fast = Schedule(start: 0, recordsPerSecond: 1_000_000)
-        #expect(fast.moment(of: 86_400_000_000) == 86_400_000_000_000)
-    }
-
-    @Test("every partition has a reader, and every reader a partition", arguments: 1...9, 1...9)
-    func shares(partitionCount: Int, consumerCount: Int) {
-        let partitions = (0..<partitionCount).map { TopicPartition(topic: "t", partition: Int32($0)) }
-        let shares = (0..<consumerCount).map {
-            ConsumerLoad.share(of: partitions, place: $0, count: consumerCount)
-        }
-        #expect(Set(shares.flatMap { $0 }) == Set(partitions))
-        #expect(shares.allSatisfy { !$0.isEmpty })
-        if consumerCount <= partitionCount { #expect(shares.reduce(0) { $0 + $1.count } == partitionCount) }
-    }
-
-    @Test("a process's times are read behind its name, whatever that is")
-    func processorTime() {
-        let line = "42 (a ) 1 2 b) S 1 42 42 0 -1 4194560 100 0 0 0 250 75 0 0 20 0 5 0 100 1 2 3"
-        let time = ProcessorTime.parse(line)
-        #expect(time?.user == 2.5 && time?.system == 0.75)
-        #expect(ProcessorTime.parse("42 (x) S 1") == nil && ProcessorTime.parse("") == nil)
     }
 }

@@ -60,6 +60,7 @@ private let filesWithPackageMembers = [
     "Admin+StoredSettings.swift", "Admin+Transactions.swift", "Admin+Contacts.swift",
     "ClientError.swift", "Admin+SchemaRegistry.swift", "ClientProperties.swift",
     "Admin+DeletedTopics.swift", "Admin+Replication.swift",
+    "ClientThreads.swift", "Client.swift", "Producer.swift",
     // The client exposes this type, but not its conversion.
     "APIKey.swift",
 ]

@@ -31,6 +31,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("CMicrohttpd", level: 0, []),
     ModuleRule("COpenSSL", level: 0, []),
     ModuleRule("CSQLite", level: 0, []),
+    ModuleRule("CYAML", level: 0, []),
     ModuleRule("CCurl", level: 0, []),
     ModuleRule("CExpat", level: 0, []),
     ModuleRule("CPCRE2", level: 0, []),
@@ -299,10 +300,18 @@ let moduleRules: [ModuleRule] = [
         system: ["Synchronization"]),
     ModuleRule("dmq-bench", level: 11, ["BenchProgram", "CBaseline"]),
     ModuleRule(
-        "BenchProgram", level: 7,
+        "LoadGenerator", level: 7,
+        [
+            "Base", "CYAML", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
+            "RecordFormat", "SystemIO", "TextFormats",
+        ],
+        system: ["Glibc", "Synchronization"]),
+    ModuleRule(
+        "BenchProgram", level: 8,
         [
             "Balancing", "Base", "CAllocationCounter", "CBaseline", "ClusterMetadata", "CommandLineKit",
-            "Coordinators", "DMQClient", "KafkaProtocol", "LogStorage", "Names", "ObjectStore",
+            "Coordinators", "DMQClient", "KafkaProtocol", "LoadGenerator", "LogStorage", "Names",
+            "ObjectStore",
             "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO", "TextFormats",
         ],
         system: ["Synchronization"]),
@@ -312,6 +321,10 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "SimulationKit", level: 3, ["Base", "SystemIO", "RecordFormat", "LogStorage"],
         system: ["Glibc", "Synchronization"]),
+    ModuleRule(
+        "LoadGeneratorTests", level: testLevel,
+        ["Base", "DMQClient", "LoadGenerator", "RecordFormat", "SystemIO"],
+        system: testing),
     ModuleRule(
         "BaseTests", level: testLevel, ["Base", "CommandLineKit", "TextFormats", "Names"], system: testing),
     ModuleRule(

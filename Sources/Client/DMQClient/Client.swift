@@ -19,29 +19,35 @@ public final class Client: @unchecked Sendable {
 
     public let configuration: ClientConfiguration
     let core: ClientCore
-    private let lanes: LaneGroup
+    /// Nil if the client shares its thread with others.
+    private let ownThreads: ClientThreads?
     private let isStopped = Locked(false)
 
     /// - Throws: what is wrong with the configuration, or what the machine refuses.
     public init(_ configuration: ClientConfiguration) throws(ClientError) {
+        let bootstrap = try Self.bootstrap(of: configuration)
+        let threads = try ClientThreads(log: configuration.log)
+        (self.configuration, ownThreads) = (configuration, threads)
+        core = ClientCore(configuration, bootstrap: bootstrap, threads, thread: 0)
+    }
+
+    /// Makes a client that runs on one of `threads`, which must outlast it.
+    package init(_ configuration: ClientConfiguration, on threads: ClientThreads, thread: Int)
+        throws(ClientError)
+    {
+        core = ClientCore(
+            configuration, bootstrap: try Self.bootstrap(of: configuration), threads, thread: thread)
+        (self.configuration, ownThreads) = (configuration, nil)
+    }
+
+    private static func bootstrap(of configuration: ClientConfiguration) throws(ClientError) -> [NodeAddress]
+    {
         if configuration.bootstrapServers.isEmpty {
             throw .configuration(setting: "bootstrap servers", value: "none", reason: "name at least one")
         }
         var endpoints: [NodeAddress] = []
         for text in configuration.bootstrapServers { endpoints.append(try NodeAddress(text)) }
-        self.configuration = configuration
-        do throws(IOError) {
-            let clock = SystemClock()
-            var settings = LaneSettings(laneCount: 1)
-            // Fetched records keep their responses in memory. This allows 288 MiB of large ones.
-            settings.requestMemoryByteCount = 2 << 30
-            lanes = try LaneGroup(settings, timeSource: clock, log: configuration.log)
-            core = ClientCore(
-                configuration, bootstrap: endpoints, lanes.lanes[0], seed: SystemRandom.seed())
-            try lanes.start()
-        } catch {
-            throw .system("\(error)")
-        }
+        return endpoints
     }
 
     deinit { stop() }
@@ -56,17 +62,14 @@ public final class Client: @unchecked Sendable {
             return !stopped
         }
         if !isFirst { return }
-        let (core, lanes) = (self.core, self.lanes)
+        let core = self.core
         _ = core.lane.submit { core.close() }
+        guard let threads = ownThreads else { return }
         if core.lane.isCurrent {
             // The last reference went in a callback: the thread cannot wait for its own end.
-            Task.detached {
-                lanes.stop()
-                core.finishResolving()
-            }
+            Task.detached { threads.stop() }
         } else {
-            lanes.stop()
-            core.finishResolving()
+            threads.stop()
         }
     }
 

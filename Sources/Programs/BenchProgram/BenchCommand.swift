@@ -1,30 +1,60 @@
 internal import CommandLineKit
+import LoadGenerator
 
-/// What `dmq-bench` understands, but for what measures a cluster from outside.
+/// The commands of `dmq-bench`, in the order of its help.
 enum BenchCommand {
     enum Action: String, CommandAction {
-        case storage, broker
+        case run, limit, report, workloads, produce, consume
+        case endToEnd = "end-to-end"
+        case mixed, topics
+        case storage, broker, queue, tls, metadata, acl, planner, scale, client, volume
+
+        /// Whether it parses a command line of its own, which begins after its name.
+        var isSeparate: Bool { self != .storage && self != .broker }
+
+        var description: CommandDescription {
+            switch self {
+            case .run: WorkloadCommand.run.description
+            case .limit: WorkloadCommand.limit.description
+            case .report: ReportCommand.description
+            case .workloads: WorkloadsCommand.description
+            case .produce: TrafficCommand.description(.produce)
+            case .consume: TrafficCommand.description(.consume)
+            case .endToEnd: TrafficCommand.description(.endToEnd)
+            case .mixed: TrafficCommand.description(.mixed)
+            case .topics: TopicsCommand.description
+            case .storage: StorageCommand.description
+            case .broker: BrokerCommand.description
+            case .queue: QueueCommand.description
+            case .tls: TLSCommand.description
+            case .metadata: MetadataCommand.description
+            case .acl: AclCommand.description
+            case .planner: PlannerCommand.description
+            case .scale: ScaleCommand.description
+            case .client: ClientCommand.description
+            case .volume: VolumeCommand.description
+            }
+        }
     }
 
     static let description = CommandDescription(
-        name: "dmq-bench", summary: "Compares dmq with minimal C programs that do the same work.",
-        subcommands: [StorageCommand.description, BrokerCommand.description],
+        name: "dmq-bench", summary: "Measures any cluster that speaks Kafka's protocol.",
+        subcommands: Action.allCases.map {
+            $0.isSeparate
+                ? CommandDescription(name: $0.rawValue, summary: $0.description.summary) : $0.description
+        },
+        headings: ["storage": "The benchmarks of dmq itself"],
         examples: [
-            CommandExample("dmq-bench storage append", "append 64 KiB batches to the page cache"),
+            CommandExample("dmq-bench run keyed -b kafka-1:9092 -o kafka.json", "a built-in workload"),
             CommandExample(
-                "dmq-bench storage append --durability synced --appenders 64 --batch-bytes 4KiB",
-                "64 concurrent appends that each wait for a sync"),
+                "dmq-bench limit keyed --p99 50ms", "the highest rate with a p99 of at most 50 ms"),
             CommandExample(
-                "dmq-bench broker produce --record-bytes 100", "produce 100-byte records to a broker"),
-            CommandExample("dmq-bench broker all --json", "all broker benchmarks, one JSON object per line"),
+                "dmq-bench report dmq.json kafka.json", "two results side by side, in report.html"),
+            CommandExample(
+                "dmq-bench produce --record-bytes 100 --records 5000000", "a quick load on one topic"),
+            CommandExample(
+                "dmq-bench broker produce --record-bytes 100",
+                "a broker beside a minimal C program; \"dmq/C\" is the median ratio of runs in turn"),
         ],
-        notes: [
-            "More commands, each with its own --help: produce, consume, end-to-end, mixed and topics "
-                + "measure a running cluster; metadata measures the controller, acl authorization, "
-                + "tls encryption, planner the balancer, queue share groups, client the Swift client, "
-                + "and scale a large cluster; volume mounts a limited disk.",
-            "The C baseline and dmq run alternately; "
-                + "\"dmq/C\" is the median of the ratios of consecutive runs.",
-            "Exit status: 0 success, 1 failure, 2 usage error.",
-        ])
+        notes: ["Each command has a --help of its own. Exit status: 0 success, 1 failure, 2 usage error."])
 }

@@ -1,5 +1,7 @@
+import Base
 import CBaseline
 internal import CommandLineKit
+import LoadGenerator
 
 /// Runs the program.
 ///
@@ -7,8 +9,8 @@ internal import CommandLineKit
 /// - Returns: its exit status.
 @MainActor package func runBenchProgram(_ arguments: [String]) async -> Int32 {
     do {
-        if let name = arguments.first, let tool = BenchTool(rawValue: name) {
-            return try await run(tool, Array(arguments.dropFirst()))
+        if let action = arguments.first.flatMap(BenchCommand.Action.init), action.isSeparate {
+            return try await runSeparate(action, Array(arguments.dropFirst()))
         }
         switch try CommandLineParser(BenchCommand.description).parse(arguments) {
         case .help(let text):
@@ -18,26 +20,26 @@ internal import CommandLineKit
             switch BenchCommand.Action(command, depth: 0) {
             case .storage: return try StorageCommand.run(command)
             case .broker: return try BrokerCommand.run(command)
+            case let action: return try await runSeparate(action, [])
             }
         }
-    } catch let error as CommandLineError {
-        dmq_show("dmq-bench: \(error)\n")
-        return CommandLineError.exitStatus
     } catch {
-        dmq_show("dmq-bench: \(error)\n")
-        if case BenchmarkError.wrongOptions = error { return CommandLineError.exitStatus }
-        return 1
+        dmq_show("dmq-bench: \(escapingControls("\(error)"))\n")
+        switch error {
+        case is CommandLineError, BenchmarkError.wrongOptions, LoadError.input:
+            return CommandLineError.exitStatus
+        default: return 1
+        }
     }
 }
 
-/// The commands that parse their own command line, and have a `--help` of their own.
-enum BenchTool: String {
-    case produce, consume, mixed, topics, client, acl, tls, metadata, planner, queue, scale, volume
-    case endToEnd = "end-to-end"
-}
-
-func run(_ tool: BenchTool, _ arguments: [String]) async throws -> Int32 {
-    switch tool {
+private func runSeparate(_ action: BenchCommand.Action, _ arguments: [String]) async throws -> Int32 {
+    let description = action.description
+    return switch action {
+    case .run: try await WorkloadCommand.run.run(arguments)
+    case .limit: try await WorkloadCommand.limit.run(arguments)
+    case .report: try runTool(description, arguments, ReportCommand.run)
+    case .workloads: try runTool(description, arguments, WorkloadsCommand.run)
     case .produce: try await TrafficCommand.run(.produce, arguments)
     case .consume: try await TrafficCommand.run(.consume, arguments)
     case .endToEnd: try await TrafficCommand.run(.endToEnd, arguments)
@@ -46,11 +48,12 @@ func run(_ tool: BenchTool, _ arguments: [String]) async throws -> Int32 {
     case .client: try await ClientCommand.run(arguments)
     case .queue: try await QueueCommand.run(arguments)
     case .volume: try VolumeCommand.run(arguments)
-    case .acl: try runTool(AclCommand.description, arguments) { AclCommand($0).run() }
+    case .acl: try runTool(description, arguments) { AclCommand($0).run() }
     case .tls: try await TLSCommand.run(arguments)
-    case .metadata: try runTool(MetadataCommand.description, arguments) { try MetadataCommand($0).run() }
-    case .scale: try runTool(ScaleCommand.description, arguments) { try ScaleCommand($0).run() }
-    case .planner: try runTool(PlannerCommand.description, arguments) { PlannerCommand($0).run() }
+    case .metadata: try runTool(description, arguments) { try MetadataCommand($0).run() }
+    case .scale: try runTool(description, arguments) { try ScaleCommand($0).run() }
+    case .planner: try runTool(description, arguments) { PlannerCommand($0).run() }
+    case .storage, .broker: invariantFailed("\(action) has no command line of its own")
     }
 }
 

@@ -1,6 +1,7 @@
 import Base
 import CAllocationCounter
 import CBaseline
+import LoadGenerator
 
 /// What one run of a piece of work took, ours or the baseline's.
 struct Sample {

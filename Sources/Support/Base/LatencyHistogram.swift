@@ -84,6 +84,23 @@ public struct LatencyHistogram: Sendable {
         return largest
     }
 
+    /// The values of one bucket.
+    public struct Bucket: Sendable, Equatable {
+        /// What `percentile` returns for them.
+        public let value: UInt64
+        public let count: UInt64
+
+        public init(value: UInt64, count: UInt64) { (self.value, self.count) = (value, count) }
+    }
+
+    /// The buckets that have values, in ascending order. Recording them gives the same percentiles again.
+    public var buckets: [Bucket] {
+        counts.indices.compactMap { index in
+            counts[index] == 0
+                ? nil : Bucket(value: min(Self.lastValue(ofBucket: index), largest), count: counts[index])
+        }
+    }
+
     /// The bucket of a value. With e = 0 below 256 the bucket is the value itself; above, the top 8 bits of
     /// the value choose the bucket, and e, the number of bits below them, the power of two.
     @inlinable static func bucketIndex(of value: UInt64) -> Int {

@@ -104,13 +104,16 @@ public struct CommandDescription: Sendable {
     /// For a command that runs a program, whose command line must follow `--`: what the help says about it.
     public let program: String?
     public let subcommands: [CommandDescription]
+    /// Lines that divide the list of subcommands, by the name of the first one below each.
+    public let headings: [String: String]
     public let examples: [CommandExample]
     /// Paragraphs that end the help text, for exit statuses and the like.
     public let notes: [String]
 
     public init(
         name: String, summary: String, options: [CommandOption] = [], arguments: CommandArguments? = nil,
-        program: String? = nil, subcommands: [CommandDescription] = [], examples: [CommandExample] = [],
+        program: String? = nil, subcommands: [CommandDescription] = [], headings: [String: String] = [:],
+        examples: [CommandExample] = [],
         notes: [String] = []
     ) {
         self.name = name
@@ -119,6 +122,7 @@ public struct CommandDescription: Sendable {
         self.arguments = arguments
         self.program = program
         self.subcommands = subcommands
+        self.headings = headings
         self.examples = examples
         self.notes = notes
     }

@@ -16,7 +16,8 @@ struct CommandHelp {
     var text: String {
         var sections = [command.summary, "usage: \(command.usage(path: path, options))"]
         if !command.subcommands.isEmpty {
-            sections.append(listing("commands:", command.subcommands.map { ($0.name, $0.summary) }))
+            let rows = command.subcommands.map { ($0.name, $0.summary) }
+            sections.append(listing("commands:", rows, headings: command.headings))
         }
         if !command.argumentRows.isEmpty { sections.append(listing("arguments:", command.argumentRows)) }
         sections.append(listing("options:", optionRows))
@@ -51,10 +52,13 @@ struct CommandHelp {
 
     /// Rows of a name and a text, the texts below each other. A name too long for its column has a line of
     /// its own.
-    private func listing(_ title: String, _ rows: [(String, String)]) -> String {
+    private func listing(_ title: String, _ rows: [(String, String)], headings: [String: String] = [:])
+        -> String
+    {
         let column = min(34, (rows.map(\.0.count).max() ?? 0) + 4)
         var lines = [title]
         for (name, summary) in rows {
+            if let heading = headings[name] { lines += ["", heading] }
             let text = Self.wrapped(summary, indent: column)
             if name.count + 4 > column {
                 lines.append("  \(name)")

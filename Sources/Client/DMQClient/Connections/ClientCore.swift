@@ -33,7 +33,7 @@ final class ClientCore: @unchecked Sendable {
     let configuration: ClientConfiguration
     let metadata: MetadataCache
     let bootstrap: [NodeAddress]
-    private let resolver = NameResolver()
+    private let resolver: NameResolver
     private var nodes: [Int32: NodeLink] = [:]
     private var bootstrapConnections: [NodeLink] = []
     /// Unused connections for requests that need one to themselves.
@@ -53,11 +53,13 @@ final class ClientCore: @unchecked Sendable {
     /// Enough for the watches and sessions of a program; more connections are closed after their request.
     private static let spareConnectionLimit = 8
 
-    init(_ configuration: ClientConfiguration, bootstrap: [NodeAddress], _ lane: Lane, seed: UInt64) {
+    init(
+        _ configuration: ClientConfiguration, bootstrap: [NodeAddress], _ threads: ClientThreads, thread: Int
+    ) {
         self.configuration = configuration
         self.bootstrap = bootstrap
-        self.lane = lane
-        random = SeededGenerator(seed: seed)
+        (lane, resolver) = (threads.group.lanes[thread], threads.resolver)
+        random = SeededGenerator(seed: SystemRandom.seed())
         metadata = MetadataCache()
         firstContact = FirstContact(bootstrap, configuration.noBrokerReached)
         metadata.core = self
@@ -269,9 +271,6 @@ final class ClientCore: @unchecked Sendable {
         bootstrapConnections = []
         metadata.close()
     }
-
-    /// Waits for name servers; must not be called on the lane.
-    func finishResolving() { resolver.finish() }
 }
 
 extension NodeLink {

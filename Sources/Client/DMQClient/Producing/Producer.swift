@@ -70,6 +70,20 @@ public final class Producer: @unchecked Sendable {
         return result
     }
 
+    /// `tryEnqueue` for a value whose content depends on its partition, such as a sequence number.
+    /// - Parameter placed: gets the partition, and may change `value` before it is copied. It is called only
+    ///   for a record that is queued, and must not use the producer.
+    package func tryEnqueue(
+        topic: String, key: RawSpan?, value: IOBuffer, timestamp: Timestamp, completion: DeliveryCompletion?,
+        placed: (Int32) -> Void
+    ) throws(ClientError) -> EnqueueResult {
+        let (result, wakes) = try accumulator.append(
+            topic: topic, partition: nil, key: key, value: value.bytes(0..<value.byteCount), headers: [],
+            timestamp: timestamp, completion, placed: placed)
+        if wakes { wake() }
+        return result
+    }
+
     private static func copy(_ bytes: RawSpan?) -> [UInt8]? {
         guard let bytes else { return nil }
         return [UInt8](copying: bytes)

@@ -74,10 +74,11 @@ final class RecordAccumulator: @unchecked Sendable {
     // MARK: Callers
 
     /// Adds a record to a batch.
+    /// - Parameter placed: gets the partition, under the lock and before the record is copied.
     /// - Returns: the result, and whether the lane must be woken.
     func append(
         topic name: String, partition: Int32?, key: RawSpan?, value: RawSpan?, headers: [RecordHeader],
-        timestamp: Timestamp?, _ completion: DeliveryCompletion?
+        timestamp: Timestamp?, _ completion: DeliveryCompletion?, placed: (Int32) -> Void = { _ in }
     ) throws(ClientError) -> (result: EnqueueResult, wakes: Bool) {
         let bound = ProducerBatch.byteCountBound(key?.byteCount ?? 0, value?.byteCount ?? 0, headers)
         if bound + RecordBatchHeader.byteCount > configuration.requestByteCount + 4096 {
@@ -103,6 +104,7 @@ final class RecordAccumulator: @unchecked Sendable {
         } else {
             queue = stickyQueue(topic, bound)
         }
+        placed(queue.partition.partition)
         let isTouched = queue.isTouched
         let batch = openBatch(queue, bound)
         let byteCount = batch.append(

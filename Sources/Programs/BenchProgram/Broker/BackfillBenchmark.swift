@@ -1,4 +1,5 @@
 import CBaseline
+import LoadGenerator
 import LogStorage
 import SystemIO
 internal import TextFormats

@@ -1,5 +1,6 @@
 import CBaseline
 internal import CommandLineKit
+import LoadGenerator
 import LogStorage
 internal import TextFormats
 
@@ -156,7 +157,7 @@ struct BrokerOptions: Equatable {
     /// Before anything is measured: buffers are there, files are open.
     var warmUpBatchCount: Int { max(1, batchCount / 16 / partitionCount) * partitionCount }
 
-    var durationNanoseconds: UInt64 { TrafficOptions.nanoseconds(duration) }
+    var durationNanoseconds: UInt64 { duration.nanoseconds }
 
     /// A run of dmq's client against the broker at `port`.
     /// - Parameter arguments: further options of the command of this kind.
@@ -166,7 +167,7 @@ struct BrokerOptions: Equatable {
             arguments: ["--bootstrap", "127.0.0.1:\(port)", "--record-bytes", "\(recordByteCount)"]
                 + arguments)
         traffic.durationNanoseconds = durationNanoseconds
-        traffic.warmUpNanoseconds = TrafficOptions.nanoseconds(warmUp)
+        traffic.warmUpNanoseconds = warmUp.nanoseconds
         return traffic
     }
 

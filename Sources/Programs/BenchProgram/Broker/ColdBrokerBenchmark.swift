@@ -1,3 +1,4 @@
+import LoadGenerator
 import SystemIO
 internal import TextFormats
 

@@ -1,5 +1,6 @@
 import Base
 import CBaseline
+import LoadGenerator
 import LogStorage
 import SystemIO
 internal import TextFormats
@@ -179,16 +180,17 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
         // The nodes must outlast the clients.
         defer { withExtendedLifetime(cluster) {} }
         try cluster.makeTopic(Self.topic, partitionCount: point.partitionCount)
+        let consumers =
+            options.keyed.consumerCount > 0 ? ["--consumers", "\(options.keyed.consumerCount)"] : []
+        // A smoke run would take seconds to empty full buffers.
+        let buffer = options.suite.isSmoke ? ["--buffer", "1MiB"] : []
         var load = try options.traffic(
             options.keyed.consumerCount > 0 ? .mixed : .produce, port: cluster.port(of: 0),
             [
                 "--topic", Self.topic, "--connections", "\(Self.producerCount)", "--keys", "\(Self.keyCount)",
                 "--batch", "\(point.batchByteCount)", "--linger", "\(Self.lingerMilliseconds)ms",
-            ])
+            ] + consumers + buffer)
         load.rate = point.rate
-        (load.producerCount, load.consumerCount) = (Self.producerCount, options.keyed.consumerCount)
-        // A smoke run would take seconds to empty full buffers.
-        if options.suite.isSmoke { load.producer.bufferByteCount = 1 << 20 }
         return try BlockingTraffic.run(load) { traffic in
             var sample = try LogUpkeep.counted(
                 in: cluster.dataPath(of: 0), topic: Self.topic, partitionCount: point.partitionCount

@@ -1,5 +1,6 @@
 import Base
 import CBaseline
+import LoadGenerator
 import SystemIO
 
 /// The disk's part of keyed traffic, in C: each record is appended to a random file, without a network,
@@ -50,20 +51,19 @@ struct ScatteredAppends {
     }
 
     private func add(_ latencies: [UInt64], to sample: inout Sample) {
-        let timeline = TrafficTimeline(durationNanoseconds: durationNanoseconds, clock: SystemClock())
-        timeline.restart(at: 0)
+        var meter = FlowMeter()
         // The run ends with its last acknowledgement; the syncs after a journal only count as CPU time.
         sample.wallNanoseconds = 0
         for (number, latency) in latencies.enumerated() {
             let due = UInt64(number) * interval
             sample.operationLatency.record(latency)
-            timeline.record(latency, due: due)
+            meter.time(latency, at: due)
             sample.wallNanoseconds = max(sample.wallNanoseconds, due + latency)
         }
         sample.recordCount = UInt64(latencies.count)
         sample.operationCount = sample.recordCount
         sample.byteCount = UInt64(latencies.count * recordByteCount)
-        sample.worstSecond.latency = timeline.worstLatency
+        sample.worstSecond.latency = meter.flow.worstLatency(within: durationNanoseconds)
     }
 
     @discardableResult

@@ -1,5 +1,6 @@
 import CBaseline
 import KafkaProtocol
+import LoadGenerator
 import LogStorage
 
 /// A pass at full speed, beside a consumer that reads the same bytes from the disk.

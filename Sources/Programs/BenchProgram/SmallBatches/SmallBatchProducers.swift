@@ -1,6 +1,7 @@
 import Base
 import CBaseline
 import KafkaProtocol
+import LoadGenerator
 import RecordFormat
 import SystemIO
 
@@ -41,7 +42,7 @@ final class SmallBatchProducers {
         var outcome = dmq_producers_outcome()
         let (before, ownBefore) = (KernelCounts(of: nodes), dmq_process_time().total)
         var sample = try Sample.measured(.children(nodes)) { _ in
-            let nanoseconds = TrafficOptions.nanoseconds(duration)
+            let nanoseconds = duration.nanoseconds
             if dmq_producers_run(handle, nanoseconds, intervalNanoseconds, &outcome) == 0 { return }
             let reason =
                 outcome.error == 0 ? String(cString: dmq_error_text()) : "\(ErrorCode(Int16(outcome.error)))"

@@ -2,6 +2,7 @@ import Base
 import CBaseline
 internal import CommandLineKit
 import DMQClient
+import LoadGenerator
 import SystemIO
 internal import TextFormats
 
@@ -48,7 +49,7 @@ struct TLSCommand {
             let directory = try WorkDirectory(in: command.text("directory"))
             let server = try MeasuredTLSServer(
                 command.textIfGiven("server") ?? BrokerOptions().server, in: directory)
-            let nanoseconds = TrafficOptions.nanoseconds(command.duration("duration"))
+            let nanoseconds = command.duration("duration").nanoseconds
             try await TLSCommand(
                 seconds: max(1, nanoseconds / 1_000_000_000), isJSON: command.flag("json"),
                 directory: directory, server: server
@@ -83,12 +84,12 @@ struct TLSCommand {
                 failure.withLock { $0 = error }
             }
         }
-        let result = try await TrafficRun(TrafficOptions(.produce, arguments: arguments)).run()
+        let result = try await TrafficOptions(.produce, arguments: arguments).makeRun().run()
         clients.join()
         if let error = failure.withLock({ $0 }) { throw error }
         show(
             "a producer beside \(Self.reconnectCount) new connections",
-            [("ms at p99", Double(result.acknowledgement.percentile(99)) / 1e6)])
+            [("ms at p99", Double(result.measurement.written?.latency.percentile(99) ?? 0) / 1e6)])
     }
 
     /// One producer or consumer of 1 KiB records.
@@ -101,16 +102,19 @@ struct TLSCommand {
         if isSecure {
             arguments += ["-X", "security.protocol=SSL", "-X", "ssl.ca.location=\(server.authorityPath)"]
         }
-        let result = try await TrafficRun(TrafficOptions(kind, arguments: arguments)).run()
-        guard result.isClean, let flow = result.written ?? result.read else {
-            throw BenchmarkError.wrongResult(result.firstError ?? "records were lost")
+        let result = try await TrafficOptions(kind, arguments: arguments).makeRun().run()
+        guard result.fault == nil, let flow = result.measurement.written ?? result.measurement.read else {
+            throw BenchmarkError.wrongResult(result.fault ?? "nothing was measured")
         }
-        let gigabytes = Double(flow.bytes) / 1e9
+        let gigabytes = Double(flow.byteCount) / 1e9
         show(
             "\(kind.rawValue), \(isSecure ? "TLS" : "plain text")",
             [
                 ("MB/s", flow.megabytesPerSecond),
-                ("s/GB of the broker's CPU time", (result.broker?.total ?? 0) / max(gigabytes, 1e-9)),
+                (
+                    "s/GB of the broker's CPU time",
+                    (result.measurement.broker?.total ?? 0) / max(gigabytes, 1e-9)
+                ),
             ])
     }
 

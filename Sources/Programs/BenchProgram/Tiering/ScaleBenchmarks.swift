@@ -1,4 +1,5 @@
 import DMQClient
+import LoadGenerator
 import RecordFormat
 internal import RemoteLog
 import SystemIO
@@ -128,7 +129,7 @@ final class ManySegmentsBenchmark: TieringBenchmark, Benchmark {
         let server = try TestedServer(.dmq, site.options, in: "\(directory.path)/segments-\(count)")
         try awaitSegments(count, server)
         // A new leader publishes its manifest and sweeps, which takes memory for a moment.
-        Pause().wait(nanoseconds: TrafficOptions.nanoseconds(options.warmUp))
+        Pause().wait(nanoseconds: options.warmUp.nanoseconds)
         var sample = Sample()
         (sample.startNanoseconds, sample.residentByteCount) = (
             server.startNanoseconds, server.residentByteCount

@@ -1,4 +1,5 @@
 import CBaseline
+import LoadGenerator
 internal import ObjectStore
 import SystemIO
 

@@ -1,30 +1,27 @@
 import Base
+import LoadGenerator
 import SystemIO
 
-/// A `TrafficRun` for the benchmarks of a suite, which block their thread: the servers that they start end
+/// A `LoadRun` for the benchmarks of a suite, which block their thread: the servers that they start end
 /// with that thread, so they cannot suspend.
 final class BlockingTraffic: @unchecked Sendable {
     // @unchecked: `run` is used by one task at a time, while the calling thread waits for that task.
 
-    private let run: TrafficRun
-    private let acknowledgements: TrafficTimeline
-    private let deliveries: TrafficTimeline
+    private let run: LoadRun
+    private let durationNanoseconds: UInt64
 
     /// Connects the clients and warms up, runs `body`, and closes the clients.
     static func run(
         _ options: TrafficOptions, _ body: (BlockingTraffic) throws -> Sample
     ) throws -> Sample {
-        let traffic = BlockingTraffic(options)
-        defer { try? wait { await traffic.run.close() } }
+        let traffic = try BlockingTraffic(options)
+        defer { try? wait { _ = await traffic.run.close() } }
         try wait { try await traffic.run.warmUp() }
         return try body(traffic)
     }
 
-    private init(_ options: TrafficOptions) {
-        let (duration, clock) = (options.durationNanoseconds, SystemClock())
-        acknowledgements = TrafficTimeline(durationNanoseconds: duration, clock: clock)
-        deliveries = TrafficTimeline(durationNanoseconds: duration, clock: clock)
-        run = TrafficRun(options, acknowledgements: acknowledgements, deliveries: deliveries)
+    private init(_ options: TrafficOptions) throws {
+        (run, durationNanoseconds) = (try options.makeRun(), options.durationNanoseconds)
     }
 
     /// Measures the traffic, and the CPU time of `brokers`. An operation of the sample is a batch.
@@ -32,18 +29,20 @@ final class BlockingTraffic: @unchecked Sendable {
     func measure(_ brokers: ProcessorTimeScope, meanwhile: () throws -> Void = {}) throws -> Sample {
         try Sample.measured(brokers) { sample in
             let result = try Self.wait(for: { try await self.run.measure() }, meanwhile: meanwhile)
-            guard result.isClean, let written = result.written else {
-                throw BenchmarkError.wrongResult(result.firstError ?? "records were lost")
+            guard result.fault == nil, let written = result.measurement.written else {
+                throw BenchmarkError.wrongResult(result.fault ?? "nothing was written")
             }
-            sample.recordCount = UInt64(written.records)
-            sample.byteCount = UInt64(written.bytes)
-            sample.operationCount = UInt64(acknowledgements.batchCount)
-            sample.operationLatency = result.acknowledgement
-            sample.deliveryLatency = result.wholeWay
-            sample.clientSeconds = result.client.total
+            let read = result.measurement.read
+            sample.recordCount = UInt64(written.recordCount)
+            sample.byteCount = UInt64(written.byteCount)
+            sample.operationCount = UInt64(written.batchCount)
+            sample.operationLatency = written.latency
+            sample.deliveryLatency = read?.latency ?? LatencyHistogram()
+            sample.clientSeconds = result.measurement.client.total
             sample.worstSecond = WorstSecond(
-                latency: acknowledgements.worstLatency, deliveryLatency: deliveries.worstLatency,
-                recordsPerSecond: acknowledgements.worstRecordsPerSecond)
+                latency: written.worstLatency(within: durationNanoseconds),
+                deliveryLatency: read?.worstLatency(within: durationNanoseconds) ?? 0,
+                recordsPerSecond: written.worstRecordsPerSecond(within: durationNanoseconds))
         }
     }
 

@@ -2,6 +2,7 @@ import Base
 import CAllocationCounter
 internal import CommandLineKit
 import DMQClient
+import LoadGenerator
 import SystemIO
 internal import TextFormats
 

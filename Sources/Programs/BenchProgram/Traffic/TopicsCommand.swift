@@ -1,6 +1,7 @@
 import Base
 internal import CommandLineKit
 import DMQClient
+import LoadGenerator
 import SystemIO
 internal import TextFormats
 

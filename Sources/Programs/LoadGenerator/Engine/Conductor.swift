@@ -1,0 +1,162 @@
+import Base
+internal import CommandSupport
+@_spi(Commands) import DMQClient
+import SystemIO
+internal import TextFormats
+
+/// Keeps the machines of a run in step. Several times a second they add up their counts, and all decide by
+/// these sums alone, so that they decide alike. A single machine does the same by itself.
+final class Conductor {
+    /// Work of this machine that the others wait for.
+    final class Job<Value: Sendable>: Sendable {
+        private let outcome: Locked<Result<Value, any Error>?>
+        private let task: Task<Void, Never>
+
+        init(_ work: @escaping @Sendable () async throws -> Value) {
+            let outcome = Locked<Result<Value, any Error>?>(nil)
+            self.outcome = outcome
+            task = Task.detached {
+                let result: Result<Value, any Error>
+                do { result = .success(try await work()) } catch { result = .failure(error) }
+                outcome.withLock { $0 = result }
+            }
+        }
+
+        var result: Result<Value, any Error>? { outcome.withLock { $0 } }
+        var error: (any Error)? { if case .failure(let error) = result { error } else { nil } }
+
+        var counts: Counts {
+            var counts = Counts()
+            if case nil = result { counts[.busy] = 1 } else if error != nil { counts[.broken] = 1 }
+            return counts
+        }
+
+        func cancel() { task.cancel() }
+    }
+
+    /// How long a run that was interrupted waits for anything.
+    static let graceNanoseconds: UInt64 = 5_000_000_000
+
+    let client: Client
+    /// Nil for a single machine, and after the others were lost.
+    private(set) var meeting: Meeting?
+    /// Why the other machines were lost.
+    private(set) var meetingFailure: String?
+    /// Whether any machine has got a signal.
+    private(set) var isInterrupted = false
+    private let isSignalled: @Sendable () -> Bool
+    private let status: StatusLine?
+
+    init(_ client: Client, showsProgress: Bool, isSignalled: @escaping @Sendable () -> Bool) {
+        (self.client, self.isSignalled) = (client, isSignalled)
+        status = showsProgress ? StatusLine() : nil
+    }
+
+    var now: UInt64 { SystemClock().monotonicNanoseconds() }
+    var place: Int { meeting?.place ?? 0 }
+    var machineCount: Int { meeting?.machineCount ?? 1 }
+    /// Whether the run must end early.
+    var isStopping: Bool { isInterrupted || meetingFailure != nil }
+
+    func show(_ text: @autoclosure () -> String) { status?.show(text()) }
+    func eraseStatus() { status?.erase() }
+
+    /// Waits for the other machines.
+    func meet(at topic: String, count: Int, purpose: [String]) async throws {
+        let meeting = try await Meeting(client.configuration, topic: topic, isSignalled: isSignalled)
+        do {
+            try await meeting.assemble(count: count, purpose: purpose) { present in
+                if isSignalled() { throw LoadError.interrupted }
+                show("waiting for machines: \(present) of \(count) are here")
+            }
+        } catch {
+            await meeting.close()
+            throw error
+        }
+        self.meeting = meeting
+    }
+
+    /// - Parameter waits: for the other machines to leave too.
+    func leaveMeeting(waits: Bool) async {
+        await withMeeting { try await $0.leave(waits: waits) }
+        await meeting.take()?.close()
+    }
+
+    /// Takes a step of the meeting, if there is one. After a failure this machine goes on alone, so that it
+    /// keeps its results.
+    @discardableResult
+    func withMeeting<Value>(_ step: (Meeting) async throws -> Value) async -> Value? {
+        guard let meeting else { return nil }
+
+        do {
+            return try await step(meeting)
+        } catch {
+            (self.meeting, meetingFailure) = (nil, "\(error)")
+            await meeting.close()
+            return nil
+        }
+    }
+
+    /// Waits a moment.
+    /// - Returns: the sum of what `own` returns on all machines.
+    func tick(_ own: () -> Counts) async -> Counts {
+        try? await client.pause(milliseconds: meeting == nil ? 10 : 200)
+        return await sum(own())
+    }
+
+    func sum(_ own: Counts) async -> Counts {
+        var own = own
+        own[.interrupted] = isSignalled() ? 1 : 0
+        let all = await withMeeting { try await $0.gather(own.write) }
+        let sum = all?.reduce(Counts()) { $0 + Counts($1) } ?? own
+        if sum[.interrupted] > 0 { isInterrupted = true }
+        return sum
+    }
+
+    /// Runs a part of the preparations, and returns when all machines have finished theirs.
+    func together<Value: Sendable>(_ title: String, _ work: @escaping @Sendable () async throws -> Value)
+        async throws -> Value
+    {
+        let (job, start) = (Job(work), now)
+        var stopTime: UInt64?
+        while true {
+            let sum = await tick {
+                var counts = job.counts
+                if let stopTime, now - stopTime > Self.graceNanoseconds { counts[.impatient] = 1 }
+                return counts
+            }
+            if isStopping || sum[.broken] > 0 {
+                job.cancel()
+                stopTime = stopTime ?? now
+            }
+            if sum[.busy] == 0 || sum[.impatient] > 0 { break }
+            show("\(title)  \((now - start) / 1_000_000_000) s")
+        }
+        try checkGoesOn()
+        if let error = job.error, !(error is CancellationError) { throw error }
+        guard stopTime == nil, let result = job.result else {
+            throw LoadError.cluster("another machine has failed while \(title)")
+        }
+        return try result.get()
+    }
+
+    /// Runs a part of the end, and waits a short while for all machines to finish theirs.
+    func finish(_ title: String, _ work: @escaping @Sendable () async -> Void) async {
+        let (job, start) = (Job(work), now)
+        var sum: Counts
+        repeat {
+            sum = await tick {
+                var counts = job.counts
+                if now - start > 2 * Self.graceNanoseconds { counts[.impatient] = 1 }
+                return counts
+            }
+            show(title)
+        } while sum[.busy] > 0 && sum[.impatient] == 0
+    }
+
+    /// Throws if the run must end before it has a result.
+    func checkGoesOn() throws(LoadError) {
+        if isInterrupted { throw .interrupted }
+        if let meetingFailure { throw .cluster(meetingFailure) }
+    }
+}

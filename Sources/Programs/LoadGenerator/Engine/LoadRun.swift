@@ -1,0 +1,299 @@
+import Base
+@_spi(Commands) import DMQClient
+import RecordFormat
+import SystemIO
+internal import TextFormats
+
+/// A workload on a cluster, from the creation of its topics to their removal.
+package final class LoadRun {
+    /// How long groups may take to divide their partitions.
+    private static let rebalanceNanoseconds: UInt64 = 120_000_000_000
+    /// So long before a phase its start is set: for threads to begin, and for other machines to hear of it.
+    private static let leadNanoseconds: (alone: UInt64, together: UInt64) = (3_000_000, 300_000_000)
+    private static let meetingAttemptCount = 5
+    private static let firstContactMilliseconds: Int64 = 15_000
+
+    private let setup: LoadSetup
+    private let client: Client
+    private let conductor: Conductor
+    private let fixtures: Fixtures
+    /// The topic of the meeting, which outlasts the others.
+    private let meetingPlace: Fixtures
+
+    private var opened: (run: RunState, fleet: Fleet, cluster: ClusterFacts)?
+    /// Where the partitions end that a run without producers reads.
+    private var ends: [[TopicPartition: Offset]] = []
+    /// How often each record is to be read; nil if that is unknown.
+    private var readCount: Int?
+    /// By how much a latency between two machines may be wrong.
+    private var clockErrorNanoseconds: UInt64?
+    /// The failures of the warm-up.
+    private var earlierFailures: (count: Int, first: String?) = (0, nil)
+    private let startTime = SystemClock().wallClockMilliseconds()
+
+    init(_ setup: LoadSetup, isSignalled: @escaping @Sendable () -> Bool = { false }) throws {
+        var setup = setup
+        setup.settings.fit(setup.workload)
+        self.setup = setup
+        client = try Client(setup.settings.access)
+        conductor = Conductor(client, showsProgress: setup.showsProgress, isSignalled: isSignalled)
+        (fixtures, meetingPlace) = (Fixtures(client), Fixtures(client))
+    }
+
+    var workload: Workload { setup.workload }
+    var isStopping: Bool { conductor.isStopping }
+    /// Known after `open`.
+    var cluster: ClusterFacts { opened?.cluster ?? ClusterFacts() }
+
+    func eraseStatus() { conductor.eraseStatus() }
+
+    // MARK: Preparing
+
+    /// Connects all clients, and writes for the warm-up time. Call `close` afterwards, also if this throws.
+    package func warmUp() async throws {
+        try await open()
+        try await warmUp(rate: workload.rate)
+    }
+
+    func warmUp(rate: Int?) async throws {
+        guard workload.writes, workload.warmUpNanoseconds > 0, workload.warmUpRecordLimit != 0 else { return }
+        var plan = Phase.Plan(title: "warming up", rate: rate, nanoseconds: workload.warmUpNanoseconds)
+        plan.recordLimit = workload.warmUpRecordLimit
+        let result = try await measure(plan)
+        try conductor.checkGoesOn()
+        if result.written?.recordCount == 0, let error = result.firstError {
+            throw LoadError.cluster("no record was written: \(error)")
+        }
+        earlierFailures = (result.failureCount, result.firstError)
+    }
+
+    func open() async throws {
+        if let pid = setup.brokerPID { _ = try ProcessorTime.of(pid: pid) }
+        // Without a cluster, the run ends before it has anything to clean up.
+        _ = try await conductor.together("connecting") { [client] in
+            try await Admin(client).within(milliseconds: Self.firstContactMilliseconds).describeTopics([])
+        }
+        if setup.machineCount > 1 { try await meet() }
+        let run = RunState(workload, id: conductor.meeting?.runID ?? SystemRandom.seed())
+        let (settings, client, fixtures, isFirst) = (setup.settings, client, fixtures, conductor.place == 0)
+        let fleet = try Fleet(
+            run, settings, threadLimit: setup.threadLimit, machine: (conductor.place, conductor.machineCount))
+        opened = (run, fleet, ClusterFacts())
+        try await conductor.together("creating topics") {
+            if isFirst { try await fixtures.create(run, settings) }
+        }
+        let (cluster, ends) = try await conductor.together("connecting") {
+            let topic = try await client.topic(run.topic(0), milliseconds: settings.access.apiMilliseconds)
+            let ends =
+                run.workload.writes ? [:] : try await Self.ends(of: topic, client, run.workload, settings)
+            let partitions = topic.topicPartitions.filter { run.workload.writes || ends[$0] != nil }
+            try fleet.openConsumers(partitionCount: topic.partitions.count, partitions: partitions)
+            if run.workload.writes { try await fleet.startReading(at: .latest) }
+            let cluster = await ClusterFacts(client, topic)
+            try await fleet.openProducers(isCompressed: cluster.compresses)
+            return (cluster, ends)
+        }
+        opened = (run, fleet, cluster)
+        let (isAssigned, memberCount) = (workload.reading == .assigned, workload.consumersPerSubscription)
+        if !isAssigned || memberCount <= cluster.partitionCount {
+            readCount = workload.reads ? workload.subscriptionsPerTopic : nil
+        }
+        let partitions = ends.keys.sorted { $0.partition < $1.partition }
+        self.ends = (0..<(isAssigned ? memberCount : 1)).map { place in
+            let own = Set(
+                isAssigned
+                    ? LoadedConsumer.share(of: partitions, place: place, count: memberCount) : partitions)
+            return ends.filter { own.contains($0.key) }
+        }
+        if workload.writes, workload.reading == .group {
+            try await awaitGroups(fleet, cluster.partitionCount)
+        }
+        await alignClocks(run)
+    }
+
+    private func meet() async throws {
+        let topic = "\(workload.topicPrefix)-meeting-\(setup.meetingName)"
+        for attempt in 1... {
+            do {
+                try await conductor.together("connecting") { [meetingPlace, workload] in
+                    try await meetingPlace.createMeetingPlace(topic, replicaCount: workload.replicaCount)
+                }
+                try await conductor.meet(at: topic, count: setup.machineCount, purpose: setup.purpose)
+                return await meetingPlace.adoptSuccessor(ofMeetingPlace: topic)
+            } catch let error as ClientError
+                where attempt < Self.meetingAttemptCount && error.meansTopicIsGone
+            {
+                // The machine that had made it has given up, or has ended an earlier run.
+                try await client.pause(milliseconds: 500)
+            }
+        }
+    }
+
+    /// Where the partitions end that have records to read.
+    private static func ends(
+        of topic: TopicDescription, _ client: Client, _ workload: Workload, _ settings: ClientSettings
+    ) async throws -> [TopicPartition: Offset] {
+        let (partitions, isolation) = (topic.topicPartitions, settings.group.fetching.isolation)
+        var begins = try await client.offsets(partitions, .earliest).mapValues(\.offset)
+        if let group = workload.namedGroup {
+            begins.merge(try await Admin(client).groupOffsets(of: group).mapValues(\.offset)) { max($0, $1) }
+        }
+        let ends = try await client.offsets(partitions, .latest, isolation: isolation).mapValues(\.offset)
+            .filter { $0.value > begins[$0.key] ?? .zero }
+        guard ends.isEmpty else { return ends }
+        let rest = workload.namedGroup.map { " after the offsets of group \($0)" } ?? ""
+        throw LoadError.cluster("topic \(topic.name) is empty\(rest): produce first")
+    }
+
+    private func awaitGroups(_ fleet: Fleet, _ partitionCount: Int) async throws {
+        let (start, groupCount) = (conductor.now, workload.subscriptionCount)
+        let memberCount = groupCount * min(workload.consumersPerSubscription, partitionCount)
+        while true {
+            let sum = await conductor.tick {
+                var own = fleet.counts + fleet.assignments
+                if conductor.now - start > Self.rebalanceNanoseconds { own[.impatient] = 1 }
+                return own
+            }
+            try conductor.checkGoesOn()
+            if sum[.assignedPartitions] == groupCount * partitionCount, sum[.activeMembers] == memberCount {
+                return
+            }
+            let text = "\(sum[.activeMembers]) of \(memberCount) consumers have partitions"
+            if sum[.failedConsumers] + sum[.impatient] > 0 {
+                throw LoadError.cluster(
+                    fleet.tallies.compactMap { $0.takeFirstError() }.first ?? "only \(text)")
+            }
+            conductor.show("joining groups: \(text)")
+        }
+    }
+
+    /// Sets the run's clock for the next phase, and adds to the error what it has drifted in the last one.
+    private func alignClocks(_ run: RunState) async {
+        guard let bounds = await conductor.withMeeting({ try await $0.boundClock() }) else { return }
+        let middle = bounds.lowerBound / 2 + bounds.upperBound / 2
+        let used = clockErrorNanoseconds == nil ? middle : Int64(bitPattern: run.clock.withLock { $0.offset })
+        let error = max(
+            bounds.upperBound.subtractingSaturated(used), used.subtractingSaturated(bounds.lowerBound))
+        run.clock.withLock { $0.offset = UInt64(bitPattern: middle) }
+        let all = await conductor.withMeeting { try await $0.gather { $0.field("error", error) } } ?? []
+        let worstTwo = all.compactMap { $0["error"]?.count }.sorted().suffix(2).reduce(0, +)
+        clockErrorNanoseconds = max(clockErrorNanoseconds ?? 0, UInt64(worstTwo))
+    }
+
+    // MARK: Measuring
+
+    /// Warms up, measures and closes.
+    package func run() async throws -> LoadResult {
+        do {
+            try await warmUp()
+            let result = try await measure()
+            await close()
+            return result
+        } catch {
+            await close()
+            throw error
+        }
+    }
+
+    /// Runs the workload as it is described.
+    package func measure() async throws -> LoadResult {
+        var plan = Phase.Plan(
+            title: workload.name, rate: workload.rate, nanoseconds: workload.durationNanoseconds)
+        (plan.recordLimit, plan.isOpenEnded) = (workload.recordLimit, workload.recordLimit != nil)
+        plan.buildsBacklog = workload.backlogByteCount > 0
+        var measurement = try await measure(plan)
+        measurement.failureCount += earlierFailures.count
+        measurement.firstError = earlierFailures.first ?? measurement.firstError
+        return await result(measurement)
+    }
+
+    /// - Returns: the measurement of all machines.
+    func measure(_ plan: Phase.Plan) async throws -> Measurement {
+        guard let (run, fleet, _) = opened else {
+            invariantFailed("a run is measured before it is open")
+        }
+        let before = await conductor.sum(fleet.counts)
+        let phase = Phase(
+            plan, run, fleet, conductor, readCount: readCount, start: await agreeOnStart(run), before: before)
+        let own = ProcessorTime.ofThisProcess()
+        let broker = try setup.brokerPID.map { try ProcessorTime.of(pid: $0) }
+
+        var result =
+            workload.writes ? await phase.write() : await phase.read(until: ends)
+        result.client = .ofThisProcess() - own
+        if let pid = setup.brokerPID, let broker {
+            result.broker = (try? ProcessorTime.of(pid: pid)).map { $0 - broker }
+        }
+        if let all = await conductor.withMeeting({
+            try await $0.gather { result.write(to: &$0, isWhole: true) }
+        }) {
+            let isCutShort = result.isCutShort
+            result = Measurement(merging: try all.map { try Measurement($0) })
+            result.isCutShort = isCutShort
+        }
+        await alignClocks(run)
+        return result
+    }
+
+    private func agreeOnStart(_ run: RunState) async -> UInt64 {
+        let clock = run.clock.withLock { $0 }
+        let proposal = clock.shared(conductor.now + Self.leadNanoseconds.together)
+        let all = await conductor.withMeeting { try await $0.gather { $0.field("start", proposal) } }
+        let latest = all?.compactMap { $0["start"]?.integer }.max()
+        return latest.map { clock.local(UInt64(clamping: $0)) } ?? conductor.now + Self.leadNanoseconds.alone
+    }
+
+    /// Adds what is known of the whole run to its main measurement.
+    func result(_ measurement: Measurement) async -> LoadResult {
+        guard let (run, fleet, cluster) = opened else {
+            invariantFailed("a run has a result before it is open")
+        }
+        let total = await conductor.sum(fleet.counts)
+        var result = LoadResult(
+            name: workload.name, startTime: startTime, settings: setup.described(cluster),
+            measurement: measurement)
+        result.isInterrupted = conductor.isInterrupted
+        result.clockErrorNanoseconds = workload.reads ? clockErrorNanoseconds : nil
+        if workload.stampSize != .none, conductor.meetingFailure == nil {
+            let check = LoadResult.Check(total, readCount: measurement.isCutShort ? nil : readCount, workload)
+            result.check = check
+            if !check.isClean { result.measurement.fail(check.text) }
+        }
+        if let failure = conductor.meetingFailure {
+            result.measurement.fail("\(failure), so the figures may be those of this machine alone")
+            result.measurement.rate = nil
+        }
+        result.notes = setup.warnings + result.observations(setup, total)
+        if setup.keepsTopics {
+            result.notes.append("the topics and groups that begin with \(run.prefix) are kept")
+        }
+        return result
+    }
+
+    // MARK: The end
+
+    /// - Returns: what the run has left behind in the cluster, and why.
+    @discardableResult
+    package func close() async -> [String] {
+        if let fleet = opened?.fleet {
+            // Groups can only be deleted when their members on all machines have left.
+            await conductor.finish("leaving groups") { await fleet.closeConsumers() }
+            await fleet.close()
+        }
+        await conductor.leaveMeeting(waits: meetingPlace.hasTopics)
+        var problems = await meetingPlace.remove()
+        if !setup.keepsTopics { problems += await fixtures.remove() }
+        conductor.eraseStatus()
+        await client.close()
+        return problems
+    }
+}
+
+extension ClientError {
+    fileprivate var meansTopicIsGone: Bool {
+        switch self {
+        case .positionOutOfRange, .unknownPartition: true
+        default: code == .unknownTopicOrPartition || code == .unknownTopicID
+        }
+    }
+}

@@ -1,0 +1,59 @@
+import Base
+internal import TextFormats
+
+/// A named value from a file or the command line. Its errors say where it was written.
+struct GivenValue: Sendable {
+    let name: String
+    let text: String
+    /// Such as `load.yaml, line 3` or `--set`.
+    let origin: String
+
+    /// Reads `NAME=VALUE`.
+    init(pair: String, option: String) throws(LoadError) {
+        guard let equals = pair.firstIndex(of: "="), equals != pair.startIndex else {
+            throw .input("\(option): write NAME=VALUE")
+        }
+        self.init(String(pair[..<equals]), String(pair[pair.index(after: equals)...]), origin: option)
+    }
+
+    init(_ name: String, _ text: String, origin: String) {
+        (self.name, self.text, self.origin) = (name, text, origin)
+    }
+
+    /// Java's clients ignore the spaces around a value too.
+    var word: String { trimmingWhitespace(text) }
+
+    func wrong(_ reason: String) -> LoadError {
+        .input("\(origin): \(name) is \(quotedText(text)), but \(reason)")
+    }
+
+    func unknown(among known: [String]) -> LoadError {
+        let hint = nearestSpelling(to: name, among: known).map { "did you mean \($0)?" }
+        let all = "the keys are \(known.joined(separator: ", "))"
+        return .input("\(origin): unknown key \(quotedText(name)); \(hint ?? all)")
+    }
+
+    func integer(_ range: ClosedRange<Int>) throws(LoadError) -> Int {
+        // YAML 1.1 allows underscores between digits.
+        if let number = Int(word.filter { $0 != "_" }), range.contains(number) { return number }
+        throw wrong("it must be a whole number from \(range.lowerBound) to \(range.upperBound)")
+    }
+
+    func number(_ range: ClosedRange<Double>) throws(LoadError) -> Double {
+        if let number = Double(word), range.contains(number) { return number }
+        throw wrong("it must be a number from \(Int(range.lowerBound)) to \(Int(range.upperBound))")
+    }
+
+    func flag() throws(LoadError) -> Bool {
+        if ["true", "yes", "on"].contains(word.lowercased()) { return true }
+        if ["false", "no", "off"].contains(word.lowercased()) { return false }
+        throw wrong("it must be true or false")
+    }
+
+    func choice<Value>(_ choices: [(word: String, value: Value)]) throws(LoadError) -> Value {
+        if let found = choices.first(where: { $0.word.lowercased() == word.lowercased() }) {
+            return found.value
+        }
+        throw wrong("it must be one of \(choices.map(\.word).joined(separator: ", "))")
+    }
+}

@@ -1,0 +1,131 @@
+import Base
+internal import CommandSupport
+import SystemIO
+
+/// Reads a workload in the format of the OpenMessaging Benchmark, with a few keys of our own.
+struct WorkloadFile {
+    private enum Key: String, CaseIterable {
+        case name, topics, partitionsPerTopic, keyDistributor, messageSize, useRandomizedPayloads
+        case randomBytesRatio, randomizedPayloadPoolSize, payloadFile, subscriptionsPerTopic
+        case producersPerTopic, consumerPerSubscription, producerRate, consumerBacklogSizeGB
+        case backlogDrainRatio, testDurationMinutes, warmupDurationMinutes
+        // Ours.
+        case keyCount, subscriptionType, transactionDurationMs
+    }
+
+    /// As the keys of OpenMessaging.
+    private static let (keyCount, keyByteCount) = (10_000, 10)
+    private static let maximumClientCount = 1_000_000
+
+    private let path: String
+    private var values: [Key: GivenValue] = [:]
+
+    /// - Parameters:
+    ///   - name: a built-in workload, or else the path of a file.
+    ///   - changes: replace the file's values.
+    static func read(_ name: String, changes: [GivenValue] = []) throws -> Workload {
+        let builtIn = BuiltInWorkload.all.first { $0.name == name }
+        let bytes: [UInt8]
+        do {
+            bytes = try builtIn.map { Array($0.text.utf8) } ?? SmallFile.read(name)
+        } catch let error as IOError {
+            let names = BuiltInWorkload.all.map(\.name).joined(separator: ", ")
+            throw LoadError.input("\(name): \(error.errno); the built-in workloads are \(names)")
+        }
+        return try WorkloadFile(YAMLMapping(bytes, path: name), changes: changes).workload()
+    }
+
+    init(_ mapping: YAMLMapping, changes: [GivenValue] = []) throws(LoadError) {
+        path = mapping.path
+        for entry in mapping.entries { try set(mapping.given(entry), isNull: entry.value == nil) }
+        for change in changes { try set(change, isNull: change.text.isEmpty) }
+    }
+
+    private mutating func set(_ value: GivenValue, isNull: Bool) throws(LoadError) {
+        guard let key = Key(rawValue: value.name) else {
+            if value.name == "driverClass" {
+                throw .input("\(value.origin): this is a driver file; give it with --driver")
+            }
+            throw value.unknown(among: Key.allCases.map(\.rawValue))
+        }
+        values[key] = isNull ? nil : value
+    }
+
+    func workload() throws(LoadError) -> Workload {
+        var result = Workload(name: values[.name]?.text ?? path)
+        result.topicCount = try integer(.topics, 1...10_000_000) ?? 1
+        result.partitionCount = try integer(.partitionsPerTopic, 1...1_000_000) ?? 1
+        result.producersPerTopic = try integer(.producersPerTopic, 1...Self.maximumClientCount) ?? 1
+        result.subscriptionsPerTopic = try integer(.subscriptionsPerTopic, 0...10_000) ?? 1
+        result.consumersPerSubscription = try integer(.consumerPerSubscription, 0...100_000) ?? 1
+        result.reading =
+            try values[.subscriptionType]?.choice([("consumer", .group), ("share", .queue)]) ?? .group
+        result.keys = try keys()
+        result.payload = try payload()
+        if values[.producerRate]?.word != "unlimited" {
+            result.rate = try integer(.producerRate, 0...1_000_000_000).flatMap { $0 == 0 ? nil : $0 }
+            result.findsRate = result.rate == nil
+        }
+        result.transactionMilliseconds = try integer(.transactionDurationMs, 1...50_000).map { Int64($0) }
+        result.backlogByteCount = Int((try values[.consumerBacklogSizeGB]?.number(0...1e6) ?? 0) * 0x1p30)
+        result.drainRatio = try values[.backlogDrainRatio]?.number(0...1) ?? 1
+        result.durationNanoseconds = try minutes(.testDurationMinutes) ?? result.durationNanoseconds
+        result.warmUpNanoseconds = try minutes(.warmupDurationMinutes) ?? result.warmUpNanoseconds
+        if let backlog = values[.consumerBacklogSizeGB], result.backlogByteCount > 0, !result.reads {
+            throw backlog.wrong("the workload has no consumers")
+        }
+        return result
+    }
+
+    private func integer(_ key: Key, _ range: ClosedRange<Int>) throws(LoadError) -> Int? {
+        try values[key]?.integer(range)
+    }
+
+    private func minutes(_ key: Key) throws(LoadError) -> UInt64? {
+        try values[key]?.number(0...1e6).nanosecondsOfMinutes
+    }
+
+    private func keys() throws(LoadError) -> Workload.Keys? {
+        let choices: [(String, Bool?)] = [("NO_KEY", nil), ("KEY_ROUND_ROBIN", false), ("RANDOM_NANO", true)]
+        guard let isRandom = try values[.keyDistributor]?.choice(choices) ?? nil else {
+            if let count = values[.keyCount] { throw count.wrong("keyDistributor is NO_KEY") }
+            return nil
+        }
+        let count = try integer(.keyCount, 1...1_000_000_000) ?? Self.keyCount
+        return Workload.Keys(count: count, byteCount: Self.keyByteCount, isRandom: isRandom)
+    }
+
+    private func payload() throws(LoadError) -> Payload {
+        guard let size = values[.messageSize] else { throw .input("\(path): messageSize is missing") }
+        let byteCount = try size.integer(Stamp.Size.short.rawValue...Payload.maximumByteCount)
+        if try values[.useRandomizedPayloads]?.flag() == true {
+            let counts = 1...Payload.maximumPoolByteCount / byteCount
+            return .padded(
+                byteCount: byteCount, randomShare: try values[.randomBytesRatio]?.number(0...1) ?? 0,
+                poolCount: try integer(.randomizedPayloadPoolSize, counts))
+        }
+        guard let file = values[.payloadFile] else { return .letters(byteCount: byteCount) }
+        let bytes = try readPayload(file)
+        guard bytes.count == byteCount else {
+            throw file.wrong("that file has \(bytes.count) bytes, and messageSize is \(byteCount)")
+        }
+        return .listed([bytes], file: file.text)
+    }
+
+    /// OpenMessaging runs in the folder above its workloads, and their paths begin there.
+    private func readPayload(_ file: GivenValue) throws(LoadError) -> [UInt8] {
+        let folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
+        for prefix in file.text.hasPrefix("/") ? [""] : ["", folder, folder + "../"] {
+            do {
+                return try WholeFile.read(prefix + file.text, maximumByteCount: Payload.maximumByteCount)
+            } catch {
+                if error.errno != .noSuchFile { throw file.wrong("it cannot be read: \(error.errno)") }
+            }
+        }
+        throw file.wrong("there is no such file in the current folder, beside the workload or above it")
+    }
+}
+
+extension Double {
+    fileprivate var nanosecondsOfMinutes: UInt64 { UInt64((self * 60e9).rounded()) }
+}

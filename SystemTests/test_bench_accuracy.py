@@ -1,0 +1,70 @@
+"""dmq-bench behind a link whose delay, stall and bandwidth are known. These tests measure times."""
+
+import pytest
+
+from bench_runs import Run, bench
+from distant_links import DistantLink
+from scripts.ports import free_port
+from scripts.waiting import eventually
+
+pytestmark = [pytest.mark.release, pytest.mark.alone]
+
+# Each record is sent when it is due, whatever the round trip is.
+AT_ONCE = ["-X", "acks=1", "-X", "linger.ms=0", "-X", "max.in.flight.requests.per.connection=1000"]
+
+
+@pytest.fixture
+def link():
+    with DistantLink() as link:
+        yield link
+
+
+def far_broker(system, link):
+    """Returns the address of a broker behind the link."""
+    port = free_port()
+    address = f"127.0.0.1:{link.add(port, is_far=True)}"
+    system.broker(
+        {"listeners": f"PLAINTEXT://127.0.0.1:{port}", "advertised.listeners": f"PLAINTEXT://{address}"}
+    )
+    return address
+
+
+def milliseconds(result, way, *percentiles):
+    return [result[f"{way}Microseconds"][name] / 1000 for name in percentiles]
+
+
+@pytest.mark.seconds(20)
+def test_percentiles_show_a_delay(system, link):
+    address = far_broker(system, link)
+    link.narrow(float("inf"), round_trip_seconds=0.3)
+    options = ["--rate", 100, "--duration", "6s", "--warm-up", "1s", "--set", "partitionsPerTopic=1"]
+    result = bench(system, "run", "latency", *AT_ONCE, *options, "--json", "-b", address).result
+    assert milliseconds(result, "acknowledgement", "p50", "p99") == pytest.approx([300, 300], rel=0.1)
+    # A record also waits at the broker for the next fetch, of which there is one in each round trip.
+    assert milliseconds(result, "endToEnd", "p50", "p99") == pytest.approx([450, 597], rel=0.1)
+
+
+@pytest.mark.seconds(20)
+def test_percentiles_show_a_stall_in_every_record_that_it_delays(system, link):
+    address = far_broker(system, link)
+    options = ["--rate", 200, "--duration", "10s", "--warm-up", "0s", "--set", "subscriptionsPerTopic=0"]
+    # The buffer is full long before the stall ends.
+    small = ["-X", "buffer.memory=40000", "-X", "linger.ms=0"]
+    run = Run(system, "run", "latency", *small, *options, "--json", "-b", address)
+    eventually(lambda: link.outward.byte_count > 200_000)
+    link.outward.stall(3)
+    # Three records in ten wait, evenly for up to 3 s.
+    found = milliseconds(run.wait().result, "acknowledgement", "p90", "p99", "max")
+    assert found == pytest.approx([2000, 2900, 3000], rel=0.1)
+
+
+@pytest.mark.seconds(90)
+@pytest.mark.parametrize("goal", [["--p99", "300ms"], []])
+def test_the_limit_is_the_bandwidth(system, link, goal):
+    address = far_broker(system, link)
+    link.narrow(1_000_000, round_trip_seconds=0.01)
+    options = ["--set", "messageSize=4000", "--set", "partitionsPerTopic=1", "-X", "buffer.memory=1000000"]
+    options += ["--step", "3s", "--duration", "6s", "--warm-up", "0s"]
+    result = bench(system, "limit", "latency", *goal, *options, "--json", "-b", address).result
+    assert result["limit"]["recordsPerSecond"] == pytest.approx(250, rel=0.1)
+    assert len(result["limit"]["steps"]) >= 5

@@ -1,0 +1,240 @@
+"""dmq-bench run: workload files, its checks, and what it leaves behind."""
+
+import json
+import signal
+from pathlib import Path
+
+import pytest
+
+from bench_runs import BRIEF, Run, bench, names, write
+from cheating_proxy import Cheat, Cheater, RequestProxy
+from commands import dmq
+from harness import SECURED
+from scripts.ports import free_port
+from scripts.waiting import eventually
+
+CLEAN = {"lost": 0, "repeated": 0, "reordered": 0}
+
+WORKLOAD = """\
+name: two topics
+topics: 2
+partitionsPerTopic: 3
+keyDistributor: "KEY_ROUND_ROBIN"
+messageSize: 100
+payloadFile: "payload/100.data"
+subscriptionsPerTopic: 2
+consumerPerSubscription: 2
+producersPerTopic: 2
+producerRate: 1000
+consumerBacklogSizeGB: 0
+testDurationMinutes: 15
+"""
+
+DRIVER = """\
+name: Kafka
+driverClass: io.openmessaging.benchmark.driver.kafka.KafkaBenchmarkDriver
+replicationFactor: 1
+topicConfig: |
+  retention.ms=600000
+commonConfig: |
+  bootstrap.servers={address}
+  security.protocol=SASL_PLAINTEXT
+  sasl.mechanism=PLAIN
+  sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\
+    username="admin" password="secret";
+producerConfig: |
+  acks=1
+  linger.ms=1
+  compression.type=lz4
+  send.buffer.bytes=1000
+consumerConfig: |
+  enable.auto.commit=false
+"""
+
+
+def is_writing(system, address):
+    topics = [name for name in names(system, address, "topic") if name.endswith("-0")]
+    command = [system.dmq, "consume", *topics[:1], "--from-beginning", "--count", 50, "-b", address]
+    return bool(topics) and system.run(*command).status == 0
+
+
+@pytest.mark.seconds(5)
+def test_the_files_of_openmessaging_run_with_their_settings(system):
+    broker = system.broker(SECURED)
+    write(system, "omb/driver.yaml", DRIVER.format(address=broker.address))
+    write(system, "omb/payload/100.data", "x" * 100)
+    write(system, "omb/workloads/load.yaml", WORKLOAD)
+    outcome = bench(system, "run", "omb/workloads/load.yaml", "-d", "omb/driver.yaml", *BRIEF, "--json")
+
+    result = outcome.result
+    assert result["check"] == CLEAN
+    assert 0 < result["written"]["records"] <= 1000
+    assert result["written"]["bytes"] == 110 * result["written"]["records"]
+    assert result["read"]["records"] == 2 * result["written"]["records"]
+    expected = {"acks": "1", "codec": "lz4", "retention.ms": "600000", "consumers": "8", "security": "SASL"}
+    assert expected.items() <= result["settings"].items()
+    assert "omb/driver.yaml, line 16: send.buffer.bytes has no effect" in outcome.errors
+    [saved] = system.folder.glob("load-*.json")
+    assert "secret" not in saved.read_text()
+
+
+@pytest.mark.seconds(10)
+@pytest.mark.parametrize("workload", ["throughput", "transactions", "queue"])
+def test_a_built_in_workload_removes_only_its_own_topics_and_groups(system, workload):
+    broker = system.broker({"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"})
+    dmq(system, f"topic create dmq-bench-mine -b {broker.address}")
+    result = bench(system, "run", workload, *BRIEF, "--json", "-b", broker.address).result
+    assert result["check"] == {**CLEAN, "reordered": None if workload == "queue" else 0}
+    assert result["read"]["records"] == result["written"]["records"] > 0
+    assert names(system, broker.address, "topic") == ["dmq-bench-mine"]
+    assert names(system, broker.address, "group") == []
+    assert dmq(system, f"topic list --deleted --json -b {broker.address}") == ""
+
+
+@pytest.mark.seconds(8)
+def test_consumers_wait_for_a_backlog_and_drain_it(system):
+    broker = system.broker()
+    # About 10,700 records.
+    small = ["--set", "consumerBacklogSizeGB=0.01", "--rate", 5000]
+    result = bench(system, "run", "backlog", *small, *BRIEF, "--json", "-b", broker.address).result
+    assert result["check"] == CLEAN
+    assert 2e9 < result["backlog"]["builtNanoseconds"] < result["backlog"]["drainedNanoseconds"]
+    assert result["endToEndMicroseconds"]["max"] > 2e6
+
+
+@pytest.mark.seconds(20)
+@pytest.mark.parametrize("cheat", Cheat)
+def test_a_mishandled_batch_is_reported(system, cheat):
+    port, cheater = free_port(), Cheater(cheat, victim=5)
+    with RequestProxy(port, cheater.answer) as proxy:
+        address = f"127.0.0.1:{proxy.port}"
+        system.broker(
+            {"listeners": f"PLAINTEXT://127.0.0.1:{port}", "advertised.listeners": f"PLAINTEXT://{address}"}
+        )
+        # The digits tell how many records a request has.
+        write(system, "value", "." * 90 + "0123456789")
+        properties = ["acks=1", "max.in.flight.requests.per.connection=1", "linger.ms=20"]
+        options = ["--set", "partitionsPerTopic=1", "--set", "messageSize=100", "--set", "payloadFile=value"]
+        options += [word for pair in properties for word in ("-X", pair)]
+        options += ["--duration", "2s", "--warm-up", "0s"]
+        result = bench(system, "run", "latency", *options, "--json", "-b", address, status=1).result
+    assert result["check"] == {**CLEAN, cheat.value: cheater.request.count(b"0123456789")}
+
+
+@pytest.mark.seconds(5)
+def test_an_interrupted_run_keeps_its_result_and_cleans_up(system):
+    broker = system.broker()
+    options = ["--duration", "1h", "--warm-up", "0s", "-o", "result.json", "-b", broker.address]
+    run = Run(system, "run", "latency", "--set", "messageSize=30", *options)
+    eventually(lambda: is_writing(system, broker.address))
+    run.signal(signal.SIGINT)
+    assert "the run was interrupted" in run.wait(130).output
+    result = json.loads((system.folder / "result.json").read_text())
+    assert result["interrupted"]
+    assert result["written"]["records"] >= 50
+    assert names(system, broker.address, "topic") == []
+
+
+def machines(system, address, *options):
+    """Two of them. The second one's clock is an hour ahead."""
+    words = ["run", "keyed", "--machines", 2, "--set", "partitionsPerTopic=8", "--rate", 1000, *options]
+    ahead = ("unshare", "--map-root-user", "--time", "--monotonic", "3600")
+    return [
+        Run(system, *words, "--json", "-o", f"{number}.json", "-b", address, before=before)
+        for number, before in enumerate([(), ahead])
+    ]
+
+
+@pytest.mark.seconds(10)
+def test_machines_with_different_clocks_share_a_run_and_give_one_result(system):
+    broker = system.broker()
+    options = ["--duration", "2s", "--warm-up", "0s", "-X", "linger.ms=100"]
+    first, second = (run.wait().result for run in machines(system, broker.address, *options))
+    for name in ("written", "read", "endToEndMicroseconds", "check", "clockErrorNanoseconds"):
+        assert first[name] == second[name]
+    assert first["check"] == CLEAN
+    assert 1000 < first["written"]["records"] == first["read"]["records"] <= 2000
+    # A record waits for half of the linger time, on average. An hour would show either way.
+    error = first["clockErrorNanoseconds"] / 1000
+    assert 40_000 - error < first["endToEndMicroseconds"]["mean"]
+    assert first["endToEndMicroseconds"]["max"] < 60e6
+    assert names(system, broker.address, "topic") == []
+
+
+@pytest.mark.seconds(10)
+def test_a_signal_on_one_machine_ends_the_run_on_all(system):
+    broker = system.broker()
+    runs = machines(system, broker.address, "--duration", "1h", "--warm-up", "0s", "--set", "messageSize=30")
+    eventually(lambda: is_writing(system, broker.address))
+    runs[1].signal(signal.SIGINT)
+    assert all(run.wait(130).result["interrupted"] for run in runs)
+    assert names(system, broker.address, "topic") == []
+
+
+@pytest.mark.release
+@pytest.mark.seconds(80)
+def test_a_machine_keeps_its_result_when_the_other_one_dies(system):
+    broker = system.broker()
+    runs = machines(system, broker.address, "--duration", "1h", "--warm-up", "0s", "--set", "messageSize=30")
+    eventually(lambda: is_writing(system, broker.address))
+    runs[1].signal(signal.SIGKILL)
+    result = runs[0].wait(1).result
+    assert "does not answer" in result["firstError"]
+    assert result["written"]["records"] > 0
+    assert "check" not in result
+
+
+@pytest.mark.seconds(10)
+def test_machines_meet_although_the_one_that_made_their_topic_has_left(system):
+    broker = system.broker()
+    words = ["run", "latency", "--machines", 3, *BRIEF, "-b", broker.address]
+
+    def greeters():
+        command = ["consume", "dmq-bench-meeting-default", "--exit", "--json", "-b", broker.address]
+        lines = system.run(system.dmq, *command).output.splitlines()
+        return {json.loads(line)["key"].split()[0] for line in lines if line.startswith("{")}
+
+    first = Run(system, *words)
+    eventually(greeters)
+    runs = [Run(system, *words, "-o", "1.json")]
+    eventually(lambda: len(greeters()) == 2)
+    first.signal(signal.SIGINT)
+    first.wait(130)
+    runs += [Run(system, *words, "-o", f"{number}.json") for number in (2, 3)]
+    for run in runs:
+        run.wait()
+    assert names(system, broker.address, "topic") == []
+
+
+def test_machines_with_different_workloads_do_not_begin(system):
+    broker = system.broker()
+    common = ["run", "latency", "--machines", 2, "-b", broker.address]
+    runs = [Run(system, *common, "--rate", rate) for rate in (100, 200)]
+    # The other one may not have seen the greeting of the first to give up.
+    ended = eventually(lambda: [run for run in runs if run.process.poll() is not None])[0]
+    assert "another machine has a different run: rate " in ended.wait(2).errors
+
+
+@pytest.mark.seconds(10)
+def test_a_thousand_clients_share_a_few_threads(system):
+    broker = system.broker()
+    options = ["--set", "producersPerTopic=1000", "--set", "messageSize=30", "--rate", 1000, "--threads", 2]
+    options += ["--duration", "1h", "--warm-up", "0s"]
+    run = Run(system, "run", "many-clients", *options, "--json", "-b", broker.address)
+    eventually(lambda: is_writing(system, broker.address))
+    process = Path(f"/proc/{run.process.pid}")
+    threads = [(task / "comm").read_text() for task in (process / "task").iterdir()]
+    assert len(list((process / "fd").iterdir())) > 1000
+    assert sum(name.startswith(("lane", "bench")) for name in threads) <= 5
+    run.signal(signal.SIGINT)
+    run.wait(130)
+
+
+def test_what_cannot_run_is_refused_with_its_remedy(system):
+    broker = system.broker()
+    common = ["run", "latency", *BRIEF, "-b", broker.address]
+    assert "--replicas" in bench(system, *common, "--replicas", 3, status=1).errors
+    assert "cannot be written" in bench(system, *common, "-o", "missing/result.json", status=2).errors
+    compacted = bench(system, *common, "--topic-config", "cleanup.policy=compact", status=1)
+    assert "no record was written" in compacted.errors
+    assert names(system, broker.address, "topic") == []
