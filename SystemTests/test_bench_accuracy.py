@@ -59,12 +59,13 @@ def test_percentiles_show_a_stall_in_every_record_that_it_delays(system, link):
 
 
 @pytest.mark.seconds(90)
-@pytest.mark.parametrize("goal", [["--p99", "300ms"], []])
+@pytest.mark.parametrize("goal", [["--p99", "300ms", "--set", "subscriptionsPerTopic=0"], []])
 def test_the_limit_is_the_bandwidth(system, link, goal):
+    """A consumer has one fetch in flight, so near the bandwidth its p99 would be the limit."""
     address = far_broker(system, link)
     link.narrow(1_000_000, round_trip_seconds=0.01)
     options = ["--set", "messageSize=4000", "--set", "partitionsPerTopic=1", "-X", "buffer.memory=1000000"]
-    options += ["--step", "3s", "--duration", "6s", "--warm-up", "0s"]
+    options += ["--step", "5s", "--duration", "10s", "--warm-up", "0s"]
     result = bench(system, "limit", "latency", *goal, *options, "--json", "-b", address).result
     assert result["limit"]["recordsPerSecond"] == pytest.approx(250, rel=0.1)
     assert len(result["limit"]["steps"]) >= 5

@@ -26,7 +26,7 @@ struct WorkloadTests {
     @Test("a file is read however an editor has saved it")
     func savedForms() throws {
         let text =
-            "# a comment\r\nname: \"größe\"\r\n\r\nmessageSize: 1_024 # bytes\r\nproducerRate: 0\r\npayloadFile:"
+            "# note\r\nname: \"größe\"\r\n\r\nmessageSize: 1_024 # bytes\r\nproducerRate: 0\r\npayloadFile:"
         let wide = text.utf16.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
         for bytes in [Array(text.utf8), [0xEF, 0xBB, 0xBF] + text.utf8, [0xFF, 0xFE] + wide, wide] {
             let read = try workload(bytes)

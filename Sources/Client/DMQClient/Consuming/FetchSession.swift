@@ -20,7 +20,7 @@ struct FetchSession {
         _ wanted: [TopicPartition: Entry], _ configuration: ConsumerConfiguration
     ) -> FetchRequest {
         var said = epoch == 0 ? wanted : wanted.filter { told[$0.key] != $0.value }
-        // The broker would keep the partitions of a deleted topic beside those of its successor, and fail them.
+        // The broker would keep a deleted topic's partitions beside those of its successor, and fail them.
         if said.contains(where: { partition, entry in
             told[partition].map { $0.topicID != entry.topicID } ?? false
         }) {

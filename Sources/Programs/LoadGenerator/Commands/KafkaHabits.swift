@@ -1,7 +1,7 @@
 /// Rewrites the command lines of `kafka-producer-perf-test` and `kafka-consumer-perf-test`, where aliases of
 /// options are not enough.
 struct KafkaHabits {
-    /// Options that only change what Kafka's tools print, or that have no counterpart, with their numbers of values.
+    /// Options without a counterpart, with their numbers of values. Most only change what is printed.
     private static let idleOptions = [
         "--print-metrics": 0, "--show-detailed-stats": 0, "--hide-header": 0, "--from-latest": 0,
         "--payload-monotonic": 0, "--reporting-interval": 1, "--date-format": 1, "--socket-buffer-size": 1,

@@ -17,7 +17,8 @@ enum LoadSession {
     ]
 
     static let exitStatuses =
-        "Exit status: 0 success, 1 failure, or lost, repeated or reordered records, 2 usage error, 130 interrupted."
+        "Exit status: 0 success, 1 failure, or lost, repeated or reordered records, 2 usage error, "
+        + "130 interrupted."
     private static let interruptedStatus: Int32 = 130
 
     /// Takes the values of `options`.

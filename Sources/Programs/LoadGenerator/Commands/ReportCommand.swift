@@ -15,7 +15,7 @@ package enum ReportCommand {
                 summary: "the file to write")
         ],
         arguments: CommandArguments(
-            "RESULT", count: 1...HTMLReport.maximumResultCount, "result files, whose names label the results"),
+            "RESULT", count: 1...HTMLReport.maximumResultCount, "result files, whose names become labels"),
         examples: [CommandExample("dmq-bench report dmq.json kafka.json", "compares two runs")])
 
     package static func run(_ command: ParsedCommand) throws {

@@ -125,8 +125,8 @@ package enum TrafficCommand {
 
     private static let writingOptions = [
         CommandOption(
-            "partitions", .integer(1...100_000), default: "6", summary: "partitions, if the topic is created"),
-        CommandOption("replicas", .integer(1...1000), summary: "replicas, if the topic is created"),
+            "partitions", .integer(1...100_000), default: "6", summary: "partitions of a new topic"),
+        CommandOption("replicas", .integer(1...1000), summary: "replicas of a new topic"),
         CommandOption("producers", .integer(1...100_000), summary: "number of producers [--connections]"),
         CommandOption(
             "rate", aliases: ["throughput"], .integer(1...1_000_000_000),

@@ -105,7 +105,7 @@ package struct TrafficOptions: Sendable {
             }
             if kind.reads, shortest < leastRecordByteCount {
                 throw LoadError.input(
-                    "\(path) has a value of \(shortest) bytes, and a record's time takes \(leastRecordByteCount)"
+                    "\(path) has a value of \(shortest) bytes, and its time takes \(leastRecordByteCount)"
                 )
             }
             return .listed(values, file: path)

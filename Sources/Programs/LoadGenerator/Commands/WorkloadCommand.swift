@@ -24,9 +24,9 @@ package enum WorkloadCommand: String {
                 "a workload file of the OpenMessaging Benchmark, or one of \(workloads)"),
             examples: examples,
             notes: [
-                "The run makes topics and groups of its own, and removes them at its end. Ctrl-C ends it early, "
-                    + "with the results so far. Latency counts from when a record was due, so a stall shows in "
-                    + "every record that it delays.",
+                "The run makes topics and groups of its own, and removes them at its end. Ctrl-C ends it "
+                    + "early, with the results so far. Latency counts from when a record was due, so a stall "
+                    + "shows in every record that it delays.",
                 LoadSession.exitStatuses,
             ])
     }
@@ -53,7 +53,7 @@ package enum WorkloadCommand: String {
             [
                 CommandExample("dmq-bench run keyed -b kafka-1:9092 -o kafka.json", "a built-in workload"),
                 CommandExample(
-                    "dmq-bench run workloads/max-rate-1-topic-16-partitions-1kb.yaml --driver kafka-throughput.yaml",
+                    "dmq-bench run workloads/1-topic-16-partitions-1kb.yaml --driver kafka-throughput.yaml",
                     "files of the OpenMessaging Benchmark"),
                 CommandExample(
                     "dmq-bench run throughput --machines 3", "the same command on each of three machines"),

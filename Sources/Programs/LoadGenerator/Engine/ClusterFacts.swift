@@ -1,3 +1,4 @@
+import Base
 import DMQClient
 
 /// What a cluster says about itself and about the run's first topic.

@@ -37,7 +37,7 @@ final class Fleet: Sendable {
         let fileLimit = try OpenFileLimit.raise()
         guard clientCount < fileLimit / 2 else {
             throw LoadError.input(
-                "\(clientCount) clients need more than the \(fileLimit) open files that this process may have; "
+                "\(clientCount) clients need more than the \(fileLimit) open files of this process; "
                     + "raise ulimit -n, or use more machines")
         }
         producerNumbers = Array(stride(from: machine.place, to: workload.producerCount, by: machine.count))

@@ -1,6 +1,6 @@
 import Base
 
-/// Finds the highest rate that a cluster keeps up: in short steps, and then for the workload's whole duration.
+/// Finds the highest rate that a cluster keeps up: in short steps, and then for the whole duration.
 struct LimitRun {
     /// A rate that lasts for a step may have used up a burst allowance, or a cache.
     private static let confirmationCount = 5

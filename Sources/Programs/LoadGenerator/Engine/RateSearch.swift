@@ -1,7 +1,7 @@
 /// Chooses the rates that a search for the limit tries.
 ///
-/// It first draws the curve in quarters of the unpaced throughput. It goes further up while rates last, or down
-/// while they do not, and then halves the distance between the highest that lasts and the next that does not.
+/// It first draws the curve in quarters of the unpaced throughput. It goes further up while rates last, or
+/// down while they do not. Then it halves the distance between the highest that lasts and the next one.
 struct RateSearch {
     /// The search ends when the two rates are so close.
     static let precision = 0.04

@@ -34,7 +34,9 @@ final class Subscription: Sendable {
                 let wasDelivered = isOrdered ? record.offset.rawValue < ledger.nextOffset : deliveryCount > 1
                 ledger.nextOffset = max(ledger.nextOffset, record.offset.rawValue &+ 1)
                 switch arrival(of: stamp, wasDelivered: wasDelivered) {
-                case .repeated: return wasDelivered ? (redeliveredCount += 1) : (repeatedCount += 1)
+                case .repeated:
+                    if wasDelivered { redeliveredCount += 1 } else { repeatedCount += 1 }
+                    return
                 case .reordered: if isOrdered && !wasDelivered { reorderedCount += 1 }
                 case .inOrder: break
                 }

@@ -53,7 +53,7 @@ struct TallyObserver: ClientObserver {
     }
 
     func assignmentChanged(inGroup group: String, _ change: Rebalance) {
-        // The first partitions of a member are no rebalance. Every later one takes partitions from somebody.
+        // The first assignment is no rebalance. Every later one takes partitions from a member.
         if case .assigned = change { return }
         tally.add(1, to: .rebalances)
     }

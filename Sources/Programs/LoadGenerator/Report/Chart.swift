@@ -76,7 +76,8 @@ struct Chart {
     private static func draw(_ line: Line, _ toX: (Double) -> Double, _ toY: (Double) -> Double) -> Markup {
         let corners: [Markup] = line.points.map { "\(toX($0.x)),\(toY($0.y)) " }
         let dots: [Markup] = (line.hasDots || line.points.count == 1 ? line.points : []).map {
-            "<circle class=\"\($0.isHollow ? "hollow" : "")\" cx=\"\(toX($0.x))\" cy=\"\(toY($0.y))\" r=\"3.5\"/>"
+            let kind = $0.isHollow ? "hollow" : ""
+            return "<circle class=\"\(kind)\" cx=\"\(toX($0.x))\" cy=\"\(toY($0.y))\" r=\"3.5\"/>"
         }
         let kind = line.isDashed ? "dashed" : ""
         return "<g class=\"run\(line.place)\"><polyline class=\"\(kind)\" points=\"\(corners)\"/>\(dots)</g>"

@@ -30,7 +30,8 @@ struct HTMLReport {
         let page: Markup = """
             <!doctype html>
             <html lang="en"><head><meta charset="utf-8">
-            <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+            <meta http-equiv="Content-Security-Policy"
+                content="default-src 'none'; style-src 'unsafe-inline'">
             <meta name="viewport" content="width=device-width, initial-scale=1">
             <title>dmq-bench: \(title)</title><style>\(Self.style)</style></head><body>
             <h1>dmq-bench: \(title)</h1>
@@ -72,8 +73,10 @@ struct HTMLReport {
             let cells: [Markup] = values.map { "<td>\($0 ?? "–")</td>" }
             return "<tr><th scope=\"row\">\(name)</th>\(cells)</tr>\n"
         }
-        return
-            "<div class=\"wide\"><table id=\"\(id)\"><thead><tr><td></td>\(heads)</tr></thead><tbody>\(body)</tbody></table></div>"
+        return """
+            <div class="wide"><table id="\(id)">
+            <thead><tr><td></td>\(heads)</tr></thead><tbody>\(body)</tbody></table></div>
+            """
     }
 
     private var figures: [(String, [String?])] {
@@ -114,20 +117,24 @@ struct HTMLReport {
         h1, li, td, th { overflow-wrap: anywhere; }
         .wide { overflow-x: auto; }
         table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
-        th, td { padding: .2em .9em; border-bottom: 1px solid var(--rule); text-align: right; min-width: 7em; }
+        th, td { padding: .2em .9em; border-bottom: 1px solid var(--rule); }
+        th, td { text-align: right; min-width: 7em; }
         tbody th { text-align: left; font-weight: normal; white-space: nowrap; }
         #differences, #notes { background: #e69f0022; }
         #notes { padding: .6em 1em .6em 2em; }
-        .charts { display: grid; gap: 1.5em; grid-template-columns: repeat(auto-fill, minmax(min(100%, 480px), 1fr)); }
+        .charts { display: grid; gap: 1.5em; }
+        .charts { grid-template-columns: repeat(auto-fill, minmax(min(100%, 480px), 1fr)); }
         figure { margin: 0; } figcaption { font-size: .85em; opacity: .8; }
         svg text { font-size: 12px; fill: CanvasText; }
         .grid { stroke: var(--rule); }
         polyline { fill: none; stroke: var(--run); stroke-width: 2; stroke-linejoin: round; }
         .dashed { stroke-dasharray: 5 4; }
         circle { fill: var(--run); stroke: var(--run); stroke-width: 1.5; } .hollow { fill: Canvas; }
-        .key i { display: inline-block; width: .8em; height: .8em; margin-right: .4em; background: var(--run); }
+        .key i { display: inline-block; width: .8em; height: .8em; margin-right: .4em; }
+        .key i { background: var(--run); }
         .legend .key { margin-right: 1.5em; }
-        .run0 { --run: #0072b2; } .run1 { --run: #d55e00; } .run2 { --run: #009e73; } .run3 { --run: #cc79a7; }
-        .run4 { --run: #e69f00; } .run5 { --run: #56b4e9; } .run6 { --run: #f0e442; } .run7 { --run: #888; }
+        .run0 { --run: #0072b2; } .run1 { --run: #d55e00; } .run2 { --run: #009e73; }
+        .run3 { --run: #cc79a7; } .run4 { --run: #e69f00; } .run5 { --run: #56b4e9; }
+        .run6 { --run: #f0e442; } .run7 { --run: #888; }
         """
 }

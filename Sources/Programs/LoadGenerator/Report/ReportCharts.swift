@@ -15,7 +15,7 @@ struct ReportCharts {
                 point.latency.isEmpty ? nil : Double(point.latency.histogram.percentile(99))
             },
             percentiles(
-                "Acknowledgement", "From when a record was due until the brokers acknowledged it.", \.written),
+                "Acknowledgement", "From when a record was due until it was acknowledged.", \.written),
             percentiles("End to end", "From when a record was due until a consumer had it.", \.read),
             overRate,
         ]
@@ -70,7 +70,8 @@ struct ReportCharts {
         return Chart(
             title: "p99 over rate", x: .linear("records per second"), y: .latency,
             caption:
-                "End to end if there were consumers. Hollow: the rate does not last. dmq-bench limit draws a whole curve.",
+                "End to end if there were consumers. Hollow: the rate does not last. "
+                + "dmq-bench limit draws a whole curve.",
             lines: lines)
     }
 }

@@ -22,6 +22,8 @@ struct FoundLimit: Sendable {
     private static let toleratedGrowth = 0.01
     /// So does a last record that is late by this share of the step.
     private static let toleratedOvertime = 0.2
+    /// By this share a p99 varies anyway.
+    private static let noise = 0.3
 
     var p99Nanoseconds: UInt64?
     /// In the order in which they were tried.
@@ -69,21 +71,24 @@ struct FoundLimit: Sendable {
         return measurement.bottlenecks.isEmpty ? fault : fault + "; the generator was a limit"
     }
 
-    /// Compares the best p99 of an interval in the first and in the last third. A passing stall does not move
-    /// them, but one slow partition or group does. One that stands still shows in the time after the end.
+    /// Compares the best p99 of an interval in the second and in the last third; in the first, queues fill up
+    /// to their lasting size. A passing stall does not move them, but one slow partition or group does. One
+    /// that stands still shows in the time after the end.
     private static func grows(_ flow: Flow, within nanoseconds: UInt64) -> Bool {
         let count = flow.wholePoints(within: nanoseconds).count
         let third = max(1, count / 3)
         let best = { (points: ArraySlice<Flow.Point>) in
             points.filter { !$0.latency.isEmpty }.map { $0.latency.histogram.percentile(99) }.min()
         }
-        guard let early = best(flow.points.prefix(third)) ?? best(flow.points[...]) else { return true }
+        guard let early = best(flow.points.dropFirst(third).prefix(third)) ?? best(flow.points[...]) else {
+            return true
+        }
         let overtime = flow.nanoseconds.subtractingSaturated(nanoseconds + early)
         if Double(overtime) > toleratedOvertime * Double(nanoseconds) { return true }
         // At a low rate an interval may have no record. Those after the end have only the stragglers.
         guard let late = best(flow.points.prefix(count).dropFirst(count - third)) else { return false }
-        let span = Double(count - third) * Double(flow.intervalNanoseconds)
-        return Double(late.subtractingSaturated(early)) > toleratedGrowth * span
+        let span = Double(third) * Double(flow.intervalNanoseconds)
+        return Double(late) > Double(early) + max(toleratedGrowth * span, noise * Double(early))
     }
 
     // MARK: JSON

@@ -66,7 +66,8 @@ struct ResultText {
             add(
                 name,
                 "\(grouped(flow.recordsPerSecond)) records/s, \(threeDigits(flow.megabytesPerSecond)) MB/s: "
-                    + "\(grouped(flow.recordCount)) records, \(ByteCountText.format(Int64(flow.byteCount))) in "
+                    + "\(grouped(flow.recordCount)) records, "
+                    + "\(ByteCountText.format(Int64(flow.byteCount))) in "
                     + "\(DecimalText.format(flow.seconds, fractionDigits: 2)) s")
         }
         if let batches = measurement.batchText { add("batches", batches) }
@@ -97,7 +98,8 @@ func grouped(_ value: Double) -> String { DecimalText.grouped(Int64(min(value, 1
 extension LoadResult {
     var allNotes: [String] {
         let clocks = clockErrorNanoseconds.map {
-            "the clocks of two machines may put an end-to-end latency off by \(DurationText.format(nanoseconds: $0))"
+            "the clocks of two machines may put an end-to-end latency off by "
+                + DurationText.format(nanoseconds: $0)
         }
         return (isInterrupted ? ["the run was interrupted"] : []) + notes + (clocks.map { [$0] } ?? [])
     }

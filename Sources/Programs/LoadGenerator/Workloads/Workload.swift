@@ -57,7 +57,7 @@ struct Workload: Sendable {
     /// The mean size of key and value.
     var recordByteCount: Double { payload.meanByteCount + Double(keys?.byteCount ?? 0) }
 
-    /// What the values begin with. They stay as they are if nobody reads them.
+    /// What the values begin with. They stay as they are if no consumer reads them.
     var stampSize: Stamp.Size {
         reads && writes ? Stamp.Size(fitting: payload.leastByteCount) : .none
     }
