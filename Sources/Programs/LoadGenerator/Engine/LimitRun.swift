@@ -4,7 +4,7 @@ import Base
 struct LimitRun {
     /// A rate that lasts for a step may have used up a burst allowance, or a cache.
     private static let confirmationCount = 5
-    private static let retreat = 0.9
+
     /// A step has at least so many intervals, in which a growing latency can show.
     private static let intervalCount: UInt64 = 12
 
@@ -28,7 +28,7 @@ struct LimitRun {
             if !lasts { limits = last.bottlenecks }
         }
         var candidate = search.lasting
-        for _ in 0..<Self.confirmationCount {
+        for number in 0..<Self.confirmationCount {
             guard let rate = candidate, rate > 0, !run.isStopping else { break }
             last = try await measure(
                 "confirming \(grouped(rate))/s", rate: rate, run.workload.durationNanoseconds)
@@ -37,7 +37,8 @@ struct LimitRun {
                 limit.rate = rate
                 break
             }
-            (candidate, limits) = (Int(Double(rate) * Self.retreat), last.bottlenecks)
+            let retreat = RateSearch.precision * Double(1 << number)
+            (candidate, limits) = (Int(Double(rate) * (1 - retreat)), last.bottlenecks)
         }
         // What matters is whether the generator has spoiled the next higher rate.
         last.bottlenecks = limits
