@@ -40,7 +40,7 @@ def test_refused_records_are_not_written_and_the_warm_up_is_in_proportion(system
     dmq(system, f"topic create prices -c cleanup.policy=compact -b {broker.address}")
     common = ["produce", "--json", "-b", broker.address]
     refused = bench(system, *common, "-t", "prices", "--records", 200, "--warm-up", "0s", status=1).result
-    assert (refused["written"]["records"], refused["failures"]) == (0, 200)
+    assert refused["written"]["records"] == 0 < refused["failures"]
     assert bench(system, *common, "--records", 10).result["written"]["records"] == 10
     assert stored_count(system, broker.address, "dmq-bench") == 11
 

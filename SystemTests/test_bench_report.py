@@ -20,18 +20,10 @@ def test_two_results_stand_side_by_side_and_names_stay_text(system):
     broker = system.broker()
     common = [*BRIEF, "--json", "-b", broker.address]
     run = bench(system, "run", "latency", "--set", f"name={NAME}", "-o", "<b>a.json", *common).result
-    search = [
-        "limit",
-        "latency",
-        "--step",
-        "200ms",
-        "--set",
-        "messageSize=100000",
-        "-X",
-        "acks=1",
-        "-o",
-        "b.json",
-    ]
+    search = ["limit", "latency", "--step", "500ms", "-o", "b.json"]
+    # Small requests keep the search from filling the disk.
+    for pair in ("acks=1", "batch.size=1", "buffer.memory=10000", "max.in.flight.requests.per.connection=1"):
+        search += ["-X", pair]
     # On a busy machine no rate may last.
     steps = bench(system, *search, *common, status=None).result["limit"]["steps"]
     assert "acks" in bench(system, "report", "<b>a.json", "b.json").errors

@@ -223,8 +223,8 @@ def test_a_thousand_clients_share_a_few_threads(system):
     run = Run(system, "run", "many-clients", *options, "--json", "-b", broker.address)
     eventually(lambda: is_writing(system, broker.address))
     process = Path(f"/proc/{run.process.pid}")
+    eventually(lambda: len(list((process / "fd").iterdir())) > 1000)
     threads = [(task / "comm").read_text() for task in (process / "task").iterdir()]
-    assert len(list((process / "fd").iterdir())) > 1000
     assert sum(name.startswith(("lane", "bench")) for name in threads) <= 5
     run.signal(signal.SIGINT)
     run.wait(130)
