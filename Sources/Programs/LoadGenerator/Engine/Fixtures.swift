@@ -18,7 +18,7 @@ final class Fixtures: Sendable {
     private let topics = Locked<[String]>([])
     private let groups = Locked<[String]>([])
     private let queues = Locked<[String]>([])
-    /// Of the meeting's topic when it was first seen.
+    /// The topic ID that the meeting's topic had when it was first seen.
     private let meetingID = Locked<TopicID?>(nil)
     private let lastCreation = Locked<Task<[String: Result<CreatedTopic, ClientError>], any Error>?>(nil)
 

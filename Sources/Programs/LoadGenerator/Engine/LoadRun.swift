@@ -17,7 +17,7 @@ package final class LoadRun {
     private let client: Client
     private let conductor: Conductor
     private let fixtures: Fixtures
-    /// The topic of the meeting, which outlasts the others.
+    /// The topic of the meeting, which is removed even with `keepsTopics`.
     private let meetingPlace: Fixtures
 
     private var opened: (run: RunState, fleet: Fleet, cluster: ClusterFacts)?

@@ -7,7 +7,7 @@ internal import TextFormats
 struct LoadSetup: Sendable {
     var workload: Workload
     var settings: ClientSettings
-    /// Of each kind: those that make records, and those that send them.
+    /// The most threads that make records, and the most network threads of the clients.
     var threadLimit = Machine.coreCount
     var machineCount = 1
     /// Tells runs apart that meet at the same time.

@@ -5,7 +5,7 @@ package struct Flow: Sendable {
     /// What was acknowledged, or read, in one interval.
     struct Point: Sendable {
         var recordCount = 0
-        /// Of keys and values.
+        /// The size of keys and values, before compression.
         var byteCount = 0
         var latency = Distribution()
 
@@ -23,7 +23,7 @@ package struct Flow: Sendable {
     var points: [Point] = []
     /// From the start to the last record, and at least as long as records were offered.
     var nanoseconds: UInt64 = 0
-    /// Of acknowledged batches, as they were sent.
+    /// The number of acknowledged record batches, and their size after compression.
     package var batchCount = 0
     var batchByteCount = 0
 

@@ -73,7 +73,7 @@ struct FoundLimit: Sendable {
 
     /// Compares the best p99 of an interval in the second and in the last third; in the first, queues fill up
     /// to their lasting size. A passing stall does not move them, but one slow partition or group does. One
-    /// that stands still shows in the time after the end.
+    /// that delivers nothing shows in how late the last record arrives.
     private static func grows(_ flow: Flow, within nanoseconds: UInt64) -> Bool {
         let count = flow.wholePoints(within: nanoseconds).count
         let third = max(1, count / 3)

@@ -16,7 +16,7 @@ package struct ProcessorTime: Sendable {
         return ProcessorTime(user: usage.userSeconds, system: usage.systemSeconds)
     }
 
-    /// Of another process, by `/proc`, to the nearest hundredth of a second.
+    /// The CPU time of another process, by `/proc`, to the nearest hundredth of a second.
     package static func of(pid: Int) throws(LoadError) -> ProcessorTime {
         do {
             if let time = try read("/proc/\(pid)/stat") { return time }
@@ -26,7 +26,7 @@ package struct ProcessorTime: Sendable {
         throw .cluster("/proc/\(pid)/stat is not as expected")
     }
 
-    /// Of each thread of this process, by its ID.
+    /// The CPU time of each thread of this process, by its thread ID.
     static func ofThreads() -> [String: ProcessorTime] {
         var times: [String: ProcessorTime] = [:]
         for entry in (try? PosixFileSystem().contents(ofDirectory: "/proc/self/task")) ?? [] {
