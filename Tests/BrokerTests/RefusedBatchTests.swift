@@ -28,20 +28,26 @@ struct RefusedBatchTests {
     }
 
     private func assign(_ trouble: Trouble?, epoch: Int32) {
+        var settings = LogConfiguration()
+        settings.maximumBatchByteCount = 1000
         fixture.core.replicas.apply(
             PartitionAssignment(
                 partition: TopicPartition(topic: "events", partition: 0),
                 topicID: Self.topicID, leader: trouble == .otherLeader ? -1 : 1,
                 leaderEpoch: LeaderEpoch(epoch), partitionEpoch: epoch, replicas: [1, 2], inSyncReplicas: [1],
-                minimumInSyncReplicas: trouble == .fewReplicas ? 2 : 1, settings: LogConfiguration()),
+                minimumInSyncReplicas: trouble == .fewReplicas ? 2 : 1, settings: settings),
             nodeID: 1)
         fixture.settle()
     }
 
     /// Sends a batch of two records for each sequence number.
-    private func produce(_ sequences: Int32..., version: Int16 = 9) throws -> [ErrorCode?] {
+    private func produce(_ sequences: Int32..., version: Int16 = 9, valueByteCount: Int = 5) throws
+        -> [ErrorCode?]
+    {
         try sequences.map { sequence in
-            let batch = TestBatches.batch(count: 2, producerID: 5, producerEpoch: 0, sequence: sequence)
+            let batch = TestBatches.batch(
+                count: 2, value: Array(repeating: 7, count: valueByteCount), producerID: 5, producerEpoch: 0,
+                sequence: sequence)
             let expected = fixture.core.lane.counters.responses.value + 1
             var request = BrokerClient.produce("events", [(0, batch)], acks: -1)
             if version >= 13 {
@@ -95,6 +101,30 @@ struct RefusedBatchTests {
         #expect(try produce(2) == [.notLeaderOrFollower])
         assign(nil, epoch: 2)
         #expect(try produce(4, 4) == [.notLeaderOrFollower, .outOfOrderSequenceNumber])
+    }
+
+    @Test(
+        "waits for a new producer's first batch, which has failed elsewhere", arguments: [0, Int32.max - 2])
+    func failedElsewhere(first: Int32) throws {
+        let (second, third) = ((first &+ 2) & .max, (first &+ 4) & .max)
+        #expect(try produce(second, third, third) == Array(repeating: .notEnoughReplicas, count: 3))
+        if first != 0 { #expect(try produce(first, second) == [.notEnoughReplicas, .notEnoughReplicas]) }
+        #expect(try produce(first, second, third).allSatisfy { $0 == ErrorCode.none })
+    }
+
+    @Test("waits for the parts of a new producer's first batch, which was too large")
+    func tooLarge() throws {
+        for _ in 0..<2 {
+            #expect(try produce(0, valueByteCount: 600) == [.messageTooLarge])
+            #expect(try produce(2) == [.notEnoughReplicas])
+        }
+        #expect(try produce(0, 2).allSatisfy { $0 == ErrorCode.none })
+    }
+
+    @Test("is appended at its second attempt, if the log has forgotten the producer")
+    func forgottenProducer() throws {
+        #expect(try produce(40, 42) == [.notEnoughReplicas, .notEnoughReplicas])
+        #expect(try produce(40, 42).allSatisfy { $0 == ErrorCode.none })
     }
 
     @Test("is appended if the failed one is in the log")

@@ -13,7 +13,13 @@ let producerFuzzers = [
         let crc = CRC32C.checksum(bytes.span.bytes.extracting(droppingFirst: 6))
         withUnsafeBytes(of: crc.bigEndian) { bytes.replaceSubrange(2..<6, with: $0) }
         let entries = try ProducerSnapshotFile.decode(bytes: bytes)
-        guard ProducerSnapshotFile.encode(entries) == bytes else {
+        // Earlier batches may be stored in any order, or belong to no producer.
+        let written = ProducerSnapshotFile.encode(entries)
+        let hasOnlyProducers =
+            bytes.count == ProducerSnapshotFile.headerByteCount + entries.count
+            * ProducerSnapshotFile.entryByteCount
+        guard try hasOnlyProducers ? written == bytes : ProducerSnapshotFile.decode(bytes: written) == entries
+        else {
             throw FuzzFailure("a snapshot that was taken is written otherwise")
         }
         var states = ProducerStates()
@@ -29,17 +35,17 @@ let producerFuzzers = [
 private func sampleSnapshot() -> [UInt8] {
     var states = ProducerStates()
     var header = emptyHeader()
-    for producer in 1...3 as ClosedRange<Int64> {
+    for producer in [1, 2, 3, 1, 1, 2] as [Int64] {
         header.producerID = ProducerID(producer)
         header.producerEpoch = ProducerEpoch(4)
         header.attributes = BatchAttributes(isTransactional: producer == 2)
         header.baseOffset = states.mapEndOffset
-        states.update(header)
+        states.update(header, at: header.maxTimestamp)
     }
     header.attributes = BatchAttributes(isTransactional: true, isControl: true)
     header.producerID = ProducerID(4)
     header.baseOffset = states.mapEndOffset
-    _ = states.complete(header, isAbort: true, coordinatorEpoch: 9)
+    _ = states.complete(header, isAbort: true, coordinatorEpoch: 9, at: header.maxTimestamp)
     return ProducerSnapshotFile.encode(states)
 }
 
@@ -140,7 +146,9 @@ private struct OperationRun {
 
     private mutating func data() {
         let origin = fill(isControl: false)
-        if (try? states.check(header, origin: origin)) == .some(.none) { states.update(header) }
+        if (try? states.check(header, origin: origin)) == .some(.none) {
+            states.update(header, at: header.maxTimestamp)
+        }
     }
 
     private mutating func marker() {
@@ -149,7 +157,8 @@ private struct OperationRun {
             next() & 1 == 0 ? .commit : .abort, coordinatorEpoch: Int32(next() % 3))
         guard (try? states.checkMarker(header, marker: marker, origin: origin)) != nil else { return }
         let completed = states.complete(
-            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
+            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch,
+            at: header.maxTimestamp)
         if let completed { states.transactionIndexed(completed) }
     }
 }

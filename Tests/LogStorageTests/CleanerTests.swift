@@ -125,20 +125,19 @@ struct CleanerTests {
     }
 
     @Test(
-        "the last batch of a producer stays, empty if need be, and the next one is still checked against it")
+        "the last five batches of a producer stay, empty if need be, and retries are still recognized")
     func producerState() throws {
         let workload = try workload()
-        try workload.append([record(workload, "a", "1")], producer: 5)
-        try workload.append([record(workload, "a", "2")], producer: 5)
+        for _ in 0..<6 { try workload.append([record(workload, "a", "1")], producer: 5) }
         try put(workload, "a", "3")
         try seal(workload)
         _ = try #require(try workload.clean())
         let stored = try batches(of: workload.log)
-        #expect(stored.map(\.header.baseOffset) == [Offset(1), Offset(2)])
+        #expect(stored.map(\.header.baseOffset.rawValue) == [1, 2, 3, 4, 5, 6])
         #expect(stored[0].header.recordCount == 0 && stored[0].bytes.count == RecordBatchHeader.byteCount)
         #expect(stored[0].header.baseSequence == SequenceNumber(1))
         try workload.reopen(recoveryPoint: nil)
-        #expect(workload.log.producers.entry(of: ProducerID(5))?.lastSequence == SequenceNumber(1))
+        #expect(workload.log.producers.entry(of: ProducerID(5))?.lastSequence == SequenceNumber(5))
         var again = RecordBatchBuilder()
         again.producerID = ProducerID(5)
         again.producerEpoch = ProducerEpoch(0)

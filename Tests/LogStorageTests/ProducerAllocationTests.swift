@@ -47,7 +47,7 @@ struct ProducerAllocationTests {
                     header.baseSequence = SequenceNumber(1 + round * 3)
                     header.baseOffset = states.mapEndOffset
                     if try states.check(header, origin: .client) != nil { duplicates += 1 }
-                    states.update(header)
+                    states.update(header, at: header.maxTimestamp)
                     if try states.check(header, origin: .client) != nil { duplicates += 1 }
                 }
             }
@@ -68,13 +68,15 @@ struct ProducerAllocationTests {
                 header.baseSequence = SequenceNumber(sequence)
                 header.baseOffset = states.mapEndOffset
                 _ = try states.check(header, origin: .client)
-                states.update(header)
+                states.update(header, at: header.maxTimestamp)
             }
             try times(200 as Int64) { producer in
                 marker.producerID = ProducerID((producer * 7) % 200)
                 marker.baseOffset = states.mapEndOffset
                 try states.checkMarker(marker, marker: TransactionMarker(.abort, coordinatorEpoch: 1))
-                if let ended = states.complete(marker, isAbort: true, coordinatorEpoch: 1) {
+                if let ended = states.complete(
+                    marker, isAbort: true, coordinatorEpoch: 1, at: marker.maxTimestamp)
+                {
                     _ = states.lastStableOffset(afterCompleting: ended)
                     states.transactionIndexed(ended)
                     completed += 1

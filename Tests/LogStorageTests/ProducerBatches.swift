@@ -53,7 +53,7 @@ extension ProducerStates {
             producer: producer, epoch: epoch, sequence: sequence, count: count, at: mapEndOffset.rawValue,
             timestamp: timestamp, isTransactional: isTransactional)
         if let duplicate = try check(header, origin: origin) { return duplicate }
-        update(header)
+        update(header, at: header.maxTimestamp)
         return nil
     }
 
@@ -68,7 +68,9 @@ extension ProducerStates {
             producer: producer, epoch: epoch, at: mapEndOffset.rawValue, timestamp: timestamp)
         let marker = TransactionMarker(kind, coordinatorEpoch: coordinatorEpoch)
         try checkMarker(header, marker: marker, transactionVersion: transactionVersion)
-        let completed = complete(header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
+        let completed = complete(
+            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch,
+            at: header.maxTimestamp)
         if let completed { transactionIndexed(completed) }
         return completed
     }

@@ -83,12 +83,13 @@ struct ProducerModel {
                 ended = []
                 for (producerID, producer) in producers {
                     var producer = producer
-                    producer.batches = producer.batches.suffix(1).map {
+                    let last = producer.batches.suffix(1).map {
                         Batch(
                             firstSequence: $0.firstSequence, lastSequence: $0.lastSequence,
                             firstOffset: $0.firstOffset, lastOffset: $0.lastOffset,
                             timestamp: producer.lastTimestamp)
                     }
+                    producer.batches = producer.batches.dropLast() + last
                     producers[producerID] = producer
                 }
             case .event(let event):

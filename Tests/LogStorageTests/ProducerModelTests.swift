@@ -77,7 +77,7 @@ private struct Comparison {
         #expect(answer == model.check(header, origin: origin))
         tally(answer)
         guard answer == .append else { return }
-        states.update(header)
+        states.update(header, at: header.maxTimestamp)
         model.append(.data(header))
         endOffset = header.nextOffset.rawValue
     }
@@ -122,7 +122,8 @@ private struct Comparison {
         let others = model.producers().filter { $0.key != producerID }.compactMap(
             \.value.transactionFirstOffset)
         let completed = states.complete(
-            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
+            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch,
+            at: header.maxTimestamp)
         let expected = known?.transactionFirstOffset.map {
             CompletedTransaction(
                 producerID: producerID, firstOffset: Offset($0), lastOffset: Offset(endOffset),

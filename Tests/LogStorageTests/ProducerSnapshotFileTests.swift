@@ -183,6 +183,20 @@ struct ProducerSnapshotFileTests {
         #expect((entry..<entry + ProducerSnapshotFile.entryByteCount).contains(position))
     }
 
+    @Test("the earlier batches of a producer are read back, whatever IDs other producers have made up")
+    func earlierBatches() throws {
+        var states = ProducerStates()
+        for sequence in 0..<7 as Range<Int32> {
+            for producer in [7, 8, 1 << 62 + 4 * 8 + 2, Int64.max] as [Int64] {
+                try states.append(producer: producer, sequence: sequence, timestamp: Int64(sequence))
+            }
+        }
+        let entries = try ProducerSnapshotFile.decode(bytes: ProducerSnapshotFile.encode(states))
+        #expect(entries.map(\.producerID) == states.entries.map(\.producerID))
+        #expect(entries.map(\.batchCount) == [5, 3, 1, 1])
+        #expect(entries.first == states.entries.first)
+    }
+
     @Test("a producer that is in a snapshot twice is refused")
     func twice() throws {
         var states = ProducerStates()
@@ -221,7 +235,7 @@ struct GoldenProducerStatesTests {
                 let header = try RecordBatchHeader(
                     parsing: log.span.bytes.extracting(droppingFirst: position))
                 if let expected = snapshots.removeValue(forKey: header.baseOffset.rawValue) {
-                    #expect(ProducerSnapshotFile.encode(states) == expected, "at \(header.baseOffset)")
+                    #expect(Self.asKafkaKeepsThem(states) == expected, "at \(header.baseOffset)")
                 }
                 let batch = log.span.bytes.extracting(position..<position + header.byteCount)
                 try append(header, batch, to: &states, transactionIndex: &ours)
@@ -229,11 +243,25 @@ struct GoldenProducerStatesTests {
             }
         }
         if let expected = snapshots.removeValue(forKey: states.mapEndOffset.rawValue) {
-            #expect(ProducerSnapshotFile.encode(states) == expected, "at the end, \(states.mapEndOffset)")
+            #expect(Self.asKafkaKeepsThem(states) == expected, "at the end, \(states.mapEndOffset)")
         }
         #expect(snapshots.isEmpty, "snapshots at offsets where no batch begins")
         #expect(ours.bytes == transactionIndex)
         #expect(ours.byteCount > 0 || name != "golden-txn-0")
+    }
+
+    /// The snapshot without the entries that Kafka skips as expired, which follow those of the producers.
+    private static func asKafkaKeepsThem(_ states: ProducerStates) -> [UInt8] {
+        let (header, size) = (ProducerSnapshotFile.headerByteCount, ProducerSnapshotFile.entryByteCount)
+        var bytes = ProducerSnapshotFile.encode(states)
+        let end = header + states.count * size
+        for start in stride(from: end, to: bytes.count, by: size) {
+            #expect(bytes[start + 26] >= 0x80, "the timestamp is negative")
+            #expect(bytes[start + 38..<start + size].allSatisfy { $0 == 0xFF }, "no transaction is open")
+        }
+        bytes.removeSubrange(end...)
+        withUnsafeBytes(of: Int32(states.count).bigEndian) { bytes.replaceSubrange(6..<10, with: $0) }
+        return withChecksum(bytes)
     }
 
     private func append(
@@ -246,14 +274,15 @@ struct GoldenProducerStatesTests {
                 let duplicate = try states.check(header, origin: .client)
                 #expect(duplicate == nil)
             }
-            states.update(header)
+            states.update(header, at: header.maxTimestamp)
             return
         }
-        guard header.hasProducerID else { return states.update(header) }
+        guard header.hasProducerID else { return states.update(header, at: header.maxTimestamp) }
         let marker = try marker(of: batch)
         try states.checkMarker(header, marker: marker)
         let completed = states.complete(
-            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
+            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch,
+            at: header.maxTimestamp)
         guard let completed else { return }
         if completed.isAborted {
             transactionIndex.write(Int16(0))

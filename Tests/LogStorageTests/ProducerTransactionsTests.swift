@@ -64,7 +64,7 @@ struct ProducerTransactionsTests {
         let expected: [(producer: Int64, lastStableOffset: Int64)] = [(2, 0), (1, 2), (3, 6)]
         for (producer, lastStableOffset) in expected {
             let header = ProducerBatches.marker(producer: producer, at: states.mapEndOffset.rawValue)
-            let ended = states.complete(header, isAbort: true, coordinatorEpoch: 0)
+            let ended = states.complete(header, isAbort: true, coordinatorEpoch: 0, at: header.maxTimestamp)
             let completed = try #require(ended)
             #expect(states.lastStableOffset(afterCompleting: completed) == Offset(lastStableOffset))
             // Until it is in the transaction index it is as undecided as before.
@@ -87,28 +87,17 @@ struct ProducerTransactionsTests {
         #expect(states.firstUnstableOffset == Offset(2))
     }
 
-    @Test("the oldest transaction's last batch shows a transaction left hanging")
-    func oldestTransactionLastTimestamp() throws {
-        var states = ProducerStates()
-        #expect(states.oldestTransactionLastTimestamp == nil)
-        try states.append(producer: 1, sequence: 0, timestamp: 10, isTransactional: true)
-        try states.append(producer: 2, sequence: 0, timestamp: 20, isTransactional: true)
-        try states.append(producer: 1, sequence: 1, timestamp: 30, isTransactional: true)
-        #expect(states.oldestTransactionLastTimestamp == Timestamp(30))
-        try states.end(producer: 1)
-        #expect(states.oldestTransactionLastTimestamp == Timestamp(20))
-    }
-
     @Test("a transaction below others that have been decided is the oldest")
     func offsetsGoBack() throws {
         // No log is written so; one that is read again after damage may be.
         var states = ProducerStates()
         for (producer, offset) in [(1, 10), (2, 20), (3, 30)] as [(Int64, Int64)] {
             states.update(
-                ProducerBatches.data(producer: producer, sequence: 0, at: offset, isTransactional: true))
+                ProducerBatches.data(producer: producer, sequence: 0, at: offset, isTransactional: true),
+                at: .none)
         }
         try states.end(producer: 1)
-        states.update(ProducerBatches.data(producer: 4, sequence: 0, at: 5, isTransactional: true))
+        states.update(ProducerBatches.data(producer: 4, sequence: 0, at: 5, isTransactional: true), at: .none)
         #expect(states.firstUndecidedOffset == Offset(5))
         try states.end(producer: 2)
         #expect(states.firstUndecidedOffset == Offset(5) && states.ongoingTransactionCount == 2)

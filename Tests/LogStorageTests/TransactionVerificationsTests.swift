@@ -25,7 +25,7 @@ private struct Request {
         var header = header
         header.baseOffset = states.mapEndOffset
         let duplicate = try states.check(header, origin: origin, verification: .verified(by: verification))
-        if duplicate == nil { states.update(header) }
+        if duplicate == nil { states.update(header, at: header.maxTimestamp) }
         return duplicate
     }
 }
@@ -201,7 +201,7 @@ struct TransactionVerificationsTests {
         try Request(&states, sequence: last - 1).append(to: &states)
         try Request(&states, sequence: last).append(to: &states)
         let marker = ProducerBatches.marker(producer: 1, at: states.mapEndOffset.rawValue)
-        let completed = states.complete(marker, isAbort: false, coordinatorEpoch: 0)
+        let completed = states.complete(marker, isAbort: false, coordinatorEpoch: 0, at: marker.maxTimestamp)
         states.transactionIndexed(try #require(completed))
         _ = Request(&states, sequence: last - 1)
         let next = SequenceNumber(last).advanced(by: 1)

@@ -40,7 +40,7 @@ struct SegmentRepair {
         var (found, next) = ([ClosedSegment](), segment.startOffset)
         while next < segment.endOffset {
             // A follower has not rolled with its leader.
-            if try log.closedSegment(at: next, access) == nil { try log.rollForUpload() }
+            if try log.closedSegment(at: next, access) == nil { try log.rollUnlessBusy() }
             guard let source = try log.closedSegment(at: next, access) else { return [] }
             found.append(source)
             next = source.offsets.upperBound

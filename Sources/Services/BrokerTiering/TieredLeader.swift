@@ -160,7 +160,7 @@ final class TieredLeader {
         case .upload(let start): openSegment(at: start, step, keys)
         case .roll:
             do throws(LogError) {
-                try log.rollForUpload()
+                try log.rollUnlessBusy()
                 finish(step, .success(.done))
             } catch {
                 finish(step, .failure(ObjectStoreError(.unreadableSource, "\(error)")))

@@ -56,6 +56,7 @@ package enum ErrorMapping {
         switch error {
         case .outOfOrderSequence: .outOfOrderSequenceNumber
         case .repeatedSequence: .unknownProducerID
+        case .unknownPredecessor: .notEnoughReplicas
         case .missingSequence: .invalidRecord
         case .fencedEpoch: .invalidProducerEpoch
         case .staleCoordinatorEpoch: .transactionCoordinatorFenced

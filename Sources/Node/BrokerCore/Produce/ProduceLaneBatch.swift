@@ -200,16 +200,16 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     private func fail(_ index: Int, _ error: ReplicaError, _ records: BufferSlice?) {
         if owner.handover.isActive, case .notLeader = error, forward(records, index) { return }
         var answer = ProduceAnswer(error, in: records)
-        if answer.error == .outOfOrderSequenceNumber, let earlier = parts[index].errorBefore {
-            return refuseAfterGap(earlier, index)
+        var followsGap = answer.error == .outOfOrderSequenceNumber
+        if case .log(_, .producer(.unknownPredecessor)) = error, let batch = parts[index].sequences {
+            refused.noteUnknownPredecessor(of: batch, in: parts[index].partition)
+            followsGap = true
+        }
+        if followsGap, let earlier = parts[index].errorBefore {
+            answer = ProduceAnswer(
+                earlier, "the producer's previous batch has failed, and must be sent first")
         }
         answer.isBeforeAppend = answer.error == .notLeaderOrFollower
-        setFailure(answer, index)
-    }
-
-    private func refuseAfterGap(_ error: ErrorCode, _ index: Int) {
-        var answer = ProduceAnswer(error, "the producer's previous batch has failed, and must be sent first")
-        answer.isBeforeAppend = error == .notLeaderOrFollower
         setFailure(answer, index)
     }
 
@@ -230,11 +230,13 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         // Duplicates, and batches that the log refuses, have crossed the network too.
         owner.core.metrics.rackTraffic.add(
             records.byteCount, .produced, produce.options.rack, topic: leader.topicNumber)
-        if !refused.isEmpty, let batch = parts[index].sequences,
-            let earlier = refused.takeError(before: batch, of: parts[index].partition)
-        {
-            guard leader.log.knowsProducer(batch.producerID) else { return refuseAfterGap(earlier, index) }
-            parts[index].errorBefore = earlier
+        var appendOptions = appendOptions
+        appendOptions.mayFollowGap = false
+        if !refused.isEmpty, let batch = parts[index].sequences {
+            parts[index].errorBefore = refused.takeError(before: batch, of: parts[index].partition)
+            appendOptions.mayFollowGap =
+                refused.takeBeginning(at: batch, in: parts[index].partition)
+                && parts[index].errorBefore == nil
         }
         if !awaitingRoom.contains(parts[index].partition), try store(records, index, leader, appendOptions) {
             return

@@ -22,87 +22,116 @@ struct BatchSequences: Sendable {
     }
 }
 
-/// Remembers, on one lane, the batches of idempotent producers that have failed with a retriable error.
+/// Remembers, on one lane, the batches of idempotent producers that have been refused. A producer has several
+/// batches in flight, and the cause of a failure may be gone when the next one arrives.
 ///
-/// A producer has several batches in flight, and the cause may be gone when the next one arrives. That batch
-/// must get the same error. If it got OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send its open batches
-/// under a new epoch, and those that are in the log would be written twice. If the log accepted it as the
-/// first of a new producer, the failed batch could never be written.
+/// **The batch after a retriable error gets the same error.** If it got OUT_OF_ORDER_SEQUENCE_NUMBER,
+/// librdkafka would send its open batches under a new epoch, and those that are in the log would be written
+/// twice. Each failure covers the next batch once. So a producer that has really skipped a batch hears of the
+/// gap with its second attempt.
 ///
-/// Each failure covers the next batch once. So a producer that has really skipped a batch hears of the gap
-/// with its second attempt.
+/// **A producer that the log does not know begins at sequence number 0, or with a retry.** Its earlier batches
+/// may have failed on another lane or broker, and could never be written after this one. A client retries from
+/// its oldest open batch. So a batch that comes again, with no earlier one in between, has no predecessor.
 final class RefusedBatches {
-    /// Names the batch that follows a failed one.
     private struct Key: Hashable {
         let partition: TopicPartition
         let producerID: ProducerID
         let producerEpoch: ProducerEpoch
         let sequence: SequenceNumber
 
-        init(_ partition: TopicPartition, _ batch: BatchSequences, _ sequence: SequenceNumber) {
+        init(_ partition: TopicPartition, _ batch: BatchSequences, _ sequence: SequenceNumber = .none) {
             self.partition = partition
             (producerID, producerEpoch) = (batch.producerID, batch.producerEpoch)
             self.sequence = sequence
         }
     }
 
-    private let lane: Lane
     /// Most producers go on at another broker, so entries expire: a timer moves `recent` to `older`.
-    private var recent: [Key: ErrorCode] = [:]
-    private var older: [Key: ErrorCode] = [:]
+    private struct Table<Value> {
+        private var recent: [Key: Value] = [:]
+        private var older: [Key: Value] = [:]
+
+        /// Limits each generation to a few megabytes.
+        private static var maximumCount: Int { 50_000 }
+
+        var isEmpty: Bool { recent.isEmpty && older.isEmpty }
+
+        subscript(key: Key) -> Value? { recent[key] ?? older[key] }
+
+        mutating func set(_ value: Value, for key: Key) {
+            if recent.count >= Self.maximumCount { expire() }
+            recent[key] = value
+        }
+
+        @discardableResult
+        mutating func take(_ key: Key) -> Value? {
+            let earlier = older.removeValue(forKey: key)
+            return recent.removeValue(forKey: key) ?? earlier
+        }
+
+        mutating func expire() { (older, recent) = (recent, [:]) }
+    }
+
+    private let lane: Lane
+    /// By the first sequence number of the batch that follows the failed one.
+    private var errors = Table<ErrorCode>() { didSet { noteChange() } }
+    /// For each unknown producer, the lowest sequence number with which it has tried to begin.
+    private var beginnings = Table<SequenceNumber>() { didSet { noteChange() } }
     /// Stored, so that an append need not load the tables.
     private(set) var isEmpty = true
     private var hasTimer = false
 
     /// Clients give up on a request after 30 s by default.
     private static let lifetimeMilliseconds: Int64 = 30_000
-    /// Limits each table to a few megabytes.
-    private static let maximumCount = 50_000
 
     init(_ lane: Lane) { self.lane = lane }
 
     func note(_ batch: BatchSequences, of partition: TopicPartition, _ error: ErrorCode) {
+        // This batch, or the parts into which the client splits it, may have to be written first.
+        if beginnings[Key(partition, batch)] != batch.first { _ = takeBeginning(at: batch, in: partition) }
         // librdkafka does not repeat a corrupt batch, and a batch with too few replicas leaves no gap.
         guard error.isRetriable, error != .corruptMessage, error != .notEnoughReplicasAfterAppend else {
             return
         }
         // The key would keep a name of any length in memory.
         guard LogLayout.isValidTopic(partition.topic) else { return }
-        if recent.count >= Self.maximumCount { expire() }
-        recent[Key(partition, batch, batch.next)] = error
-        isEmpty = false
-        scheduleExpiry()
+        errors.set(error, for: Key(partition, batch, batch.next))
     }
 
     /// Returns and forgets the error of the batch before this one; nil if that has not failed.
     func takeError(before batch: BatchSequences, of partition: TopicPartition) -> ErrorCode? {
-        take(Key(partition, batch, batch.first))
+        errors.take(Key(partition, batch, batch.first))
     }
 
     /// Forgets that this batch has failed, because it was sent again.
     func forget(_ batch: BatchSequences, of partition: TopicPartition) {
-        _ = take(Key(partition, batch, batch.next))
+        errors.take(Key(partition, batch, batch.next))
     }
 
-    private func take(_ key: Key) -> ErrorCode? {
-        defer { isEmpty = recent.isEmpty && older.isEmpty }
-        let earlier = older.removeValue(forKey: key)
-        return recent.removeValue(forKey: key) ?? earlier
+    /// Records that the log has refused a batch as the first of an unknown producer.
+    func noteUnknownPredecessor(of batch: BatchSequences, in partition: TopicPartition) {
+        let key = Key(partition, batch)
+        if beginnings[key].map(batch.first.isAtOrBefore) ?? true { beginnings.set(batch.first, for: key) }
     }
 
-    private func expire() {
-        (older, recent) = (recent, [:])
-        isEmpty = older.isEmpty
+    /// Forgets the producer's refused beginning, unless this batch comes after it.
+    /// - Returns: whether this batch is that beginning.
+    func takeBeginning(at batch: BatchSequences, in partition: TopicPartition) -> Bool {
+        let key = Key(partition, batch)
+        guard let first = beginnings[key], batch.first.isAtOrBefore(first) else { return false }
+        return beginnings.take(key) == batch.first
     }
 
-    private func scheduleExpiry() {
+    private func noteChange() {
+        isEmpty = errors.isEmpty && beginnings.isEmpty
         if hasTimer || isEmpty { return }
         hasTimer = true
         lane.schedule(afterMilliseconds: Self.lifetimeMilliseconds) { [weak self] in
             guard let self else { return }
             hasTimer = false
-            expire()
-            scheduleExpiry()
+            errors.expire()
+            beginnings.expire()
         }
     }
 }

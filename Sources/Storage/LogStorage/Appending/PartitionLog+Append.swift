@@ -24,6 +24,8 @@ public struct AppendOptions: Sendable {
     public let markerVersion: Int16
     /// Whether the append's sync may be delayed to share it with later appends; see `LogLane.mayDelaySyncs`.
     public let mayDelaySync: Bool
+    /// Whether a producer that the log does not know may begin with any sequence number.
+    public var mayFollowGap = true
 
     @inlinable public init(
         verification: TransactionVerification.Requirement = .none, markerVersion: Int16 = 0,
@@ -91,7 +93,7 @@ extension PartitionLog {
             RecordBatch.assign(baseOffset: nextOffset, leaderEpoch: leaderEpoch, in: &bytes)
             if logAppendTime != .none {
                 RecordBatch.stampLogAppendTime(logAppendTime, in: &bytes)
-                header.maxTimestamp = logAppendTime
+                header = try batches.batchHeader(at: position - batches.range.lowerBound)
             } else if origin == .client {
                 RecordBatch.setMaxTimestamp(header.maxTimestamp, in: &bytes)
             }
@@ -201,8 +203,9 @@ extension PartitionLog {
             }
             guard
                 let duplicate = try producers.check(
-                    header, origin: origin, verification: options.verification, logStartOffset: logStartOffset
-                )
+                    header, origin: origin, verification: options.verification,
+                    logStartOffset: logStartOffset,
+                    mayFollowGap: options.mayFollowGap)
             else { return nil }
             return LogAppendResult(
                 firstOffset: duplicate.firstOffset, lastOffset: duplicate.lastOffset,
@@ -257,10 +260,10 @@ extension PartitionLog {
         guard header.hasProducerID, header.attributes.isControl,
             let marker = TransactionMarker(
                 inBatch: buffer.bytes(position..<position + header.byteCount), header: header)
-        else { return producers.update(header) }
+        else { return producers.update(header, at: lane.scanContext.appendTime(of: header)) }
         do {
-            let isDeferred = commit.offloadsWrites
-            try producers.takeMarker(marker, header) { aborted throws(IOError) in
+            let (isDeferred, time) = (commit.offloadsWrites, lane.scanContext.appendTime(of: header))
+            try producers.takeMarker(marker, header, at: time) { aborted throws(IOError) in
                 if isDeferred { return segment.unwrittenAborts.append(aborted) }
                 try segment.transactionIndex.append(aborted)
             }

@@ -14,6 +14,11 @@ extension PartitionLog {
         try roll(now: lane.now)
     }
 
+    /// Rolls so that the active segment can be uploaded or compacted, unless that would wait for the disk.
+    public func rollUnlessBusy() throws(LogError) {
+        if directory.activity.pace == .normal, !isLeavingLane, !hasFileWork { try roll() }
+    }
+
     /// Rolls on this thread, after it has written the queued appends.
     func roll(now: Timestamp) throws(LogError) {
         try checkDiskAnswers()

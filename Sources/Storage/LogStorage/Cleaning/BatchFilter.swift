@@ -78,19 +78,23 @@ struct BatchFilter: ~Copyable {
             return header.attributes.isControl || header.recordCount == 0
                 ? Result(outcome: .kept) : try emptied(header, batch, mustStay: true)
         }
-        let mustStay = mustStay || isLastOfProducer(header)
+        let mustStay = mustStay || isRecentOfProducer(header)
         return header.attributes.isControl
             ? try filterControl(header, batch, mustStay: mustStay)
             : try filterData(header, batch, mustStay: mustStay)
     }
 
-    /// Whether the batch is the last data batch of its producer. For a producer without data batches, a
-    /// transaction marker of its current epoch counts instead. Compaction keeps such a batch, so that the
-    /// producer's state can still be rebuilt from the log.
-    private func isLastOfProducer(_ header: RecordBatchHeader) -> Bool {
+    /// Whether the batch is one that its producer may still retry, or the producer's last data batch. For a
+    /// producer without data batches, a transaction marker of its current epoch counts instead. Compaction
+    /// keeps such a batch, so that the producer's state can still be rebuilt from the log.
+    private func isRecentOfProducer(_ header: RecordBatchHeader) -> Bool {
         guard header.hasProducerID, let producer = producers[header.producerID] else { return false }
-        if let lastDataOffset = producer.lastDataOffset { return header.lastOffset == lastDataOffset }
-        return header.attributes.isControl && header.producerEpoch == producer.producerEpoch
+        guard let recent = producer.recentLastOffsets else {
+            return header.attributes.isControl && header.producerEpoch == producer.producerEpoch
+        }
+        // Only ended transactions are compacted, and their batches are not retried.
+        return header.attributes.isTransactional
+            ? header.lastOffset == recent.upperBound : recent.contains(header.lastOffset)
     }
 
     /// Whether the batch's delete horizon has passed, so that its tombstones or its transaction marker may be

@@ -44,7 +44,7 @@ public struct Cleanability: Sendable, Equatable {
         let byteCount: Int64
         /// The segment's largest timestamp. Only filled in if `min.compaction.lag.ms` is set.
         var newestMilliseconds: Int64?
-        /// The timestamp of the segment's first batch. Only filled in if `max.compaction.lag.ms` is set.
+        /// The time of the segment's first batch. Only filled in if `max.compaction.lag.ms` is set.
         var oldestMilliseconds: Int64?
         /// Whether the segment is damaged or suspect. Compaction stops before such a segment.
         var isDamaged = false

@@ -20,6 +20,8 @@ struct CleaningState {
     private(set) var cancellation: CleaningCancellation?
     /// The error that has stopped compaction of this log until the next restart.
     private(set) var uncleanableReason: String?
+    /// When the log last rolled for `max.compaction.lag.ms`, on the monotonic clock.
+    var overdueRollMilliseconds: UInt64?
 
     mutating func restore(_ offset: Offset) { firstDirtyOffset = offset }
 

@@ -132,13 +132,14 @@ public final class LogCleaner: Sendable {
             !state.isStopped && state.busyLanes[lane] == nil && state.nextLook[lane] ?? 0 <= now
         }
         guard isFree else { return false }
+        let hasRolled = rollOverdue(logs)
         guard let round = planDirtiest(of: logs) else {
             let isHeld = logs.contains(where: isHeldByCheckpoint)
             state.withLock { state in
                 let isNewlyHeld = isHeld && state.heldLanes.insert(lane).inserted
                 if !isHeld { state.heldLanes.remove(lane) }
                 let backoff = max(0, state.configuration.backoffMilliseconds)
-                let pause = isNewlyHeld ? min(backoff, Self.checkpointMilliseconds) : backoff
+                let pause = isNewlyHeld || hasRolled ? min(backoff, Self.checkpointMilliseconds) : backoff
                 state.nextLook[lane] = now.adding(milliseconds: pause)
             }
             return isHeld
@@ -154,8 +155,24 @@ public final class LogCleaner: Sendable {
         return false
     }
 
-    /// How long a lane waits for a requested checkpoint before it searches for a log to compact again.
+    /// How long a lane waits for a roll or a requested checkpoint before it searches for a log to compact again.
     private static let checkpointMilliseconds: Int64 = 1_000
+
+    /// The most logs that one search rolls, which keeps the lane's turn short.
+    private static let maximumRollCount = 16
+
+    /// - Returns: whether a log has rolled for `max.compaction.lag.ms`.
+    private func rollOverdue(_ logs: [PartitionLog]) -> Bool {
+        var count = 0
+        for log in logs where count < Self.maximumRollCount {
+            do throws(LogError) {
+                if try log.rollIfOverdue() { count += 1 }
+            } catch {
+                note(error, of: log)
+            }
+        }
+        return count > 0
+    }
 
     private func isHeldByCheckpoint(_ log: PartitionLog) -> Bool {
         guard let candidate = try? log.cleanability(afterCheckpoint: true) else { return false }

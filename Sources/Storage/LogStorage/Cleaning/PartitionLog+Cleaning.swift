@@ -65,6 +65,26 @@ extension PartitionLog {
             configuration: configuration)
     }
 
+    /// Rolls the active segment if it has a record older than `max.compaction.lag.ms`, because only sealed
+    /// segments are compacted. Does so at most once in that time: a producer with old timestamps would
+    /// otherwise have the whole log compacted without a pause.
+    /// - Returns: whether it has rolled.
+    func rollIfOverdue() throws(LogError) -> Bool {
+        let (lag, active) = (configuration.maximumCompactionLagMilliseconds, segments.active)
+        let now = lane.monotonicMilliseconds
+        guard lag < .max, configuration.cleanupPolicy.contains(.compact), active.byteCount > 0,
+            cleaning.overdueRollMilliseconds.map({ now - $0 >= lag }) ?? true
+        else { return false }
+        try checkUsable()
+        let oldest: Int64
+        do { oldest = try active.oldestMilliseconds() } catch { throw LogError(reading: error) }
+        guard lane.expiryTime.rawValue.subtractingSaturated(oldest) > lag else { return false }
+        try rollUnlessBusy()
+        guard segments.active !== active else { return false }
+        cleaning.overdueRollMilliseconds = now
+        return true
+    }
+
     /// Begins a compaction round over the segments that `cleanability` covers, and returns its inputs. The
     /// caller ends the round with `finishCleaning` or `endCleaning`. Truncating or closing the log cancels
     /// it.
@@ -85,8 +105,9 @@ extension PartitionLog {
             from: sources.first?.baseOffset ?? .zero, upTo: cleanability.endOffset)
         var active: [ProducerID: ActiveProducer] = [:]
         for entry in producers.entries {
+            let offsets = entry.lastBatch.map { entry.batch(at: 0).lastOffset...$0.lastOffset }
             active[entry.producerID] = ActiveProducer(
-                lastDataOffset: entry.lastBatch?.lastOffset, producerEpoch: entry.producerEpoch)
+                recentLastOffsets: offsets, producerEpoch: entry.producerEpoch)
         }
         let cancellation = cleaning.beginRound()
         return CleanerPlan(

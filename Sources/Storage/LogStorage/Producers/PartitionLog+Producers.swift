@@ -101,9 +101,6 @@ extension PartitionLog {
             supportsEpochBump: supportsEpochBump, now: lane.now)
     }
 
-    /// Whether the log checks the sequence numbers of a producer. It accepts any number from others.
-    public func knowsProducer(_ producerID: ProducerID) -> Bool { producers.entry(of: producerID) != nil }
-
     /// The state of the log's producers, for DescribeProducers.
     public var producerEntries: [ProducerEntry] { producers.entries }
 }

@@ -38,7 +38,7 @@ extension SequenceNumber {
 
     /// Whether this sequence number equals or precedes `last`. Sequence numbers wrap, so half of the range
     /// counts as before `last`.
-    func isAtOrBefore(_ last: SequenceNumber) -> Bool {
+    public func isAtOrBefore(_ last: SequenceNumber) -> Bool {
         last != .none && (last.rawValue &- rawValue) & Int32.max <= Int32.max / 2
     }
 }
@@ -53,8 +53,8 @@ public struct ProducerEntry: Sendable {
     public internal(set) var producerEpoch: ProducerEpoch
     /// Epoch of the coordinator that wrote the last marker; -1 before the first.
     public internal(set) var coordinatorEpoch: Int32
-    /// The largest timestamp of the producer's last batch or marker. `producer.id.expiration.ms` counts from
-    /// it.
+    /// When the producer's last batch or marker was appended, by the brokers' clocks.
+    /// `producer.id.expiration.ms` counts from it.
     public internal(set) var lastTimestamp: Timestamp
     /// Offset of the first record of the open transaction; nil when none is open.
     public internal(set) var currentTransactionFirstOffset: Offset?
@@ -138,6 +138,14 @@ public struct ProducerEntry: Sendable {
             ring[(oldest + batchCount) % Self.retainedBatchCount] = batch
             batchCount += 1
         }
+    }
+
+    /// Adds a batch before the oldest. The ring must not be full.
+    mutating func retainEarlier(_ batch: AppendedBatch) {
+        invariant(batchCount < Self.retainedBatchCount, "producer \(producerID) has no room for a batch")
+        oldest = (oldest + Self.retainedBatchCount - 1) % Self.retainedBatchCount
+        ring[oldest] = batch
+        batchCount += 1
     }
 
     /// Whether the producer has been idle for `expirationMilliseconds` and has no open transaction.

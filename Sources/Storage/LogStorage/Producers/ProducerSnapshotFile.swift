@@ -14,13 +14,14 @@ internal import RecordFormat
 //         10    4 lastSequence                of the last record; -1: no batch, or a batch without sequence
 //         14    8 lastOffset                  of the last record; -1: no batch
 //         22    4 offsetDelta                 last - first offset of the last batch; 0: no batch
-//         26    8 timestamp                   largest of the last batch or marker, milliseconds; -1: none
+//         26    8 timestamp                   of the last batch or marker, milliseconds; -1: none
 //         34    4 coordinatorEpoch            of the last marker; -1: none
 //         38    8 currentTxnFirstOffset       first offset of the open transaction; -1: none is open
 //
-// Only the last of a producer's five retained batches is stored. The file ends with the last entry. It is
-// valid if its CRC, its length and all field values are; otherwise it is dropped, and the state is rebuilt
-// from an older snapshot and the log after it.
+// A producer's entry has the last of its five retained batches. The other four follow after all producers, as
+// entries that Kafka skips: see `EarlierBatches`. The file ends with the last entry. It is valid if its CRC,
+// its length and all field values are; otherwise it is dropped, and the state is rebuilt from an older
+// snapshot and the log after it.
 
 /// The reason why a producer snapshot is invalid. No data is lost: the state is rebuilt from the log.
 public enum ProducerSnapshotError: Error, Hashable, Sendable {
@@ -99,8 +100,9 @@ public enum ProducerSnapshotFile {
     /// Encodes a snapshot of `states`. The caller must name the file after the offset `states.mapEndOffset`.
     public static func encode(_ states: ProducerStates) -> [UInt8] { encode(states.entries) }
 
-    /// The bytes of a snapshot of `entries`, in their order.
-    public static func encode(_ entries: [ProducerEntry]) -> [UInt8] {
+    /// The bytes of a snapshot of `producers`, in their order.
+    public static func encode(_ producers: [ProducerEntry]) -> [UInt8] {
+        let entries = producers + EarlierBatches.entries(of: producers)
         var writer = ByteWriter(capacity: headerByteCount + entries.count * entryByteCount)
         writer.write(version)
         writer.write(UInt32(0))
@@ -120,12 +122,12 @@ public enum ProducerSnapshotFile {
         return writer.bytes
     }
 
-    /// The entries of a snapshot, in their order in the file, each producer once.
+    /// The producers of a snapshot, in their order in the file.
     public static func decode(bytes: [UInt8]) throws(ProducerSnapshotError) -> [ProducerEntry] {
         try decode(bytes.span.bytes)
     }
 
-    /// The entries of a snapshot, in their order in the file, each producer once.
+    /// The producers of a snapshot, in their order in the file.
     public static func decode(_ bytes: RawSpan) throws(ProducerSnapshotError) -> [ProducerEntry] {
         var reader = ByteReader(bytes)
         let storedVersion: Int16 = try next(&reader)
@@ -149,7 +151,7 @@ public enum ProducerSnapshotFile {
             }
             entries.append(entry)
         }
-        return entries
+        return EarlierBatches.restore(from: entries)
     }
 
     private static func next<Value: FixedWidthInteger & BitwiseCopyable>(

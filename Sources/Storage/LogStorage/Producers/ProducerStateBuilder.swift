@@ -130,13 +130,13 @@ struct ProducerStateBuilder {
             // Compare the last offset, because `from` may lie inside a batch.
             guard header.lastOffset >= from else { continue }
             guard header.hasProducerID, header.attributes.isControl else {
-                producers.update(header)
+                producers.update(header, at: context.appendTime(of: header))
                 continue
             }
             let batch = IOBuffer(byteCount: header.byteCount)
             _ = try file.read(into: batch, 0..<header.byteCount, at: position)
             guard let marker = TransactionMarker(inBatch: batch.bytes, header: header) else {
-                producers.update(header)
+                producers.update(header, at: context.appendTime(of: header))
                 continue
             }
             // Add an abort to the transaction index only if the segment was rescanned and the index lacks it.
@@ -144,7 +144,8 @@ struct ProducerStateBuilder {
             let isMissing =
                 rebuildFrom.map { header.baseOffset >= $0 } ?? false
                 && header.baseOffset > indexEnd ?? Offset(-1)
-            try producers.takeMarker(marker, header) { aborted throws(IOError) in
+            let time = context.appendTime(of: header)
+            try producers.takeMarker(marker, header, at: time) { aborted throws(IOError) in
                 if isMissing { try segment.transactionIndex.append(aborted) }
             }
         }
@@ -158,12 +159,12 @@ extension ProducerStates {
     /// Applies a commit or abort marker to the producer state.
     /// - Parameter index: receives an aborted transaction, for the transaction index.
     mutating func takeMarker(
-        _ marker: TransactionMarker, _ header: RecordBatchHeader,
+        _ marker: TransactionMarker, _ header: RecordBatchHeader, at time: Timestamp,
         index: (AbortedTransaction) throws(IOError) -> Void
     ) throws(IOError) {
         guard
             let completed = complete(
-                header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
+                header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch, at: time)
         else { return }
         if completed.isAborted {
             try index(

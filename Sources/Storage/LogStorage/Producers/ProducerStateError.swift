@@ -16,6 +16,10 @@ public enum ProducerStateError: Error, Hashable, Sendable {
         producerID: ProducerID, producerEpoch: ProducerEpoch, expected: SequenceNumber,
         received: SequenceNumber)
 
+    /// NOT_ENOUGH_REPLICAS, which every client retries: the log does not know the producer, and its batch does
+    /// not have sequence number 0. An earlier batch may be on its way.
+    case unknownPredecessor(producerID: ProducerID, received: SequenceNumber)
+
     /// INVALID_RECORD: a client's batch names a producer but carries no sequence.
     case missingSequence(producerID: ProducerID, received: SequenceNumber)
 
@@ -44,6 +48,11 @@ extension ProducerStateError: CustomStringConvertible {
             """
             producer \(producerID), epoch \(producerEpoch), begins a transaction with sequence \(received), \
             which an earlier one has used, not \(expected); abort it, and begin again in a new epoch
+            """
+        case .unknownPredecessor(let producerID, let received):
+            """
+            producer \(producerID) is new here or has been idle, and begins with sequence \(received); \
+            the batch is accepted when it is sent again, after any earlier ones
             """
         case .missingSequence(let producerID, let received):
             "producer \(producerID) sent \(received) for a sequence; with a producer ID send 0 or more"

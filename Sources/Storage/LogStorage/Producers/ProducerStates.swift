@@ -20,12 +20,13 @@ public import RecordFormat
 /// - A batch that opens a transaction without the required verification is rejected
 ///   (`unverifiedTransaction`).
 /// - A batch of an unknown producer may have any sequence number, because the producer's state may have
-///   expired or been deleted with its records (KIP-360).
+///   expired or been deleted with its records (KIP-360). With `mayFollowGap` false it must have 0
+///   (`unknownPredecessor`).
 /// - A batch with an older epoch is rejected (`fencedEpoch`).
 /// - A batch with a newer epoch must have sequence number 0 (`outOfOrderSequence`).
 /// - A batch with the same epoch must have the next sequence number (`outOfOrderSequence`, or
-///   `repeatedSequence` if it opens a transaction with a number that was already used). Any number is
-///   accepted if the producer is known only from markers and the log's first records were deleted, because
+///   `repeatedSequence` if it opens a transaction with a number that was already used). A producer
+///   counts as unknown if it is known only from markers and the log's first records were deleted, because
 ///   its batches may have been there.
 /// - A non-transactional batch is rejected while its producer has an open transaction
 ///   (`invalidTransactionState`).
@@ -35,7 +36,7 @@ public struct ProducerStates: Sendable {
     /// Kafka's default of `producer.id.expiration.ms`: a day.
     public static let defaultExpirationMilliseconds: Int64 = 86_400_000
     /// The default limit on producers per partition. At the limit, the state takes 24 MB of memory (about 236
-    /// bytes per producer), and each snapshot takes 4.6 MB (46 bytes per producer). In practice only clients
+    /// bytes per producer), and each snapshot takes 4.6 MB to 23 MB (46 bytes per batch). In practice only clients
     /// that create a new producer for each batch exceed it, and they need no duplicate detection.
     public static let defaultMaximumCount = 100_000
 
@@ -129,10 +130,12 @@ public struct ProducerStates: Sendable {
     ///   - verification: whether the coordinator must have confirmed the transaction that the batch opens
     ///     (KIP-890).
     ///   - logStartOffset: if above 0, a producer's earlier batches may be unknown to this replica.
+    ///   - mayFollowGap: whether an unknown producer may begin with any sequence number.
     /// - Returns: nil if the batch should be appended; for a duplicate, the original batch to respond with.
     public mutating func check(
         _ header: RecordBatchHeader, origin: AppendOrigin,
-        verification: TransactionVerification.Requirement = .none, logStartOffset: Offset = .zero
+        verification: TransactionVerification.Requirement = .none, logStartOffset: Offset = .zero,
+        mayFollowGap: Bool = true
     ) throws(ProducerStateError) -> AppendedBatch? {
         guard header.hasProducerID, origin.mayRefuse, !header.attributes.isControl else { return nil }
         let checksSequence = origin == .client
@@ -141,7 +144,10 @@ public struct ProducerStates: Sendable {
         }
         guard let index = producers.find(header.producerID) else {
             try checkVerification(header, verification)
-            if checksSequence { try checkVerifiedSequence(header, isKnown: false) }
+            if checksSequence {
+                try checkVerifiedSequence(header, isKnown: false)
+                if !mayFollowGap { try checkFirstSequence(header) }
+            }
             return nil
         }
         // Use a span, so that the 216-byte entry is read without being copied.
@@ -166,6 +172,8 @@ public struct ProducerStates: Sendable {
                 try checkSequence(
                     header, current: current, last: entries[index].lastSequence,
                     isInTransaction: openFirstOffset != nil)
+            } else if !mayFollowGap {
+                try checkFirstSequence(header)
             }
         }
         if let openFirstOffset, !header.attributes.isTransactional {
@@ -173,6 +181,11 @@ public struct ProducerStates: Sendable {
                 producerID: header.producerID, transactionFirstOffset: openFirstOffset)
         }
         return nil
+    }
+
+    private func checkFirstSequence(_ header: RecordBatchHeader) throws(ProducerStateError) {
+        guard header.baseSequence != SequenceNumber(0) else { return }
+        throw .unknownPredecessor(producerID: header.producerID, received: header.baseSequence)
     }
 
     private func checkSequence(
@@ -217,7 +230,7 @@ public struct ProducerStates: Sendable {
     {
         guard !verifications.isEmpty, let entry = verifications.entry(of: header.producerID) else { return }
         let mustBeginAtZero = entry.supportsEpochBump && !isKnown && header.baseSequence != SequenceNumber(0)
-        if mustBeginAtZero || header.baseSequence.rawValue > entry.lowestSequence.rawValue {
+        if mustBeginAtZero || !header.baseSequence.isAtOrBefore(entry.lowestSequence) {
             throw .outOfOrderSequence(
                 producerID: header.producerID, producerEpoch: header.producerEpoch,
                 expected: mustBeginAtZero ? SequenceNumber(0) : entry.lowestSequence,
@@ -227,7 +240,8 @@ public struct ProducerStates: Sendable {
 
     /// Applies an appended batch to the producer state. Call for every batch except markers, after its base
     /// offset is assigned.
-    public mutating func update(_ header: RecordBatchHeader) {
+    /// - Parameter time: of the append. The batch's own timestamps may be old, absent or in the future.
+    public mutating func update(_ header: RecordBatchHeader, at time: @autoclosure () -> Timestamp) {
         mapEndOffset = header.nextOffset
         guard header.hasProducerID, !header.attributes.isControl else { return }
         if header.attributes.isTransactional { verifications.end(header.producerID) }
@@ -237,7 +251,7 @@ public struct ProducerStates: Sendable {
             AppendedBatch(
                 lastSequence: header.lastSequence, lastOffset: header.lastOffset,
                 offsetDelta: header.lastOffsetDelta, timestamp: header.maxTimestamp))
-        producers.entries[index].lastTimestamp = header.maxTimestamp
+        producers.entries[index].lastTimestamp = time()
         if header.attributes.isTransactional && producers.entries[index].currentTransactionFirstOffset == nil
         {
             producers.entries[index].currentTransactionFirstOffset = header.baseOffset
@@ -281,7 +295,7 @@ public struct ProducerStates: Sendable {
     ///   until then it still counts as open. Nil if no transaction was open, for example because the marker
     ///   is a retry.
     public mutating func complete(
-        _ header: RecordBatchHeader, isAbort: Bool, coordinatorEpoch: Int32
+        _ header: RecordBatchHeader, isAbort: Bool, coordinatorEpoch: Int32, at time: Timestamp
     ) -> CompletedTransaction? {
         mapEndOffset = header.nextOffset
         guard header.hasProducerID else { return nil }
@@ -290,7 +304,7 @@ public struct ProducerStates: Sendable {
         let firstOffset = producers.entries[index].currentTransactionFirstOffset
         producers.entries[index].adopt(header.producerEpoch)
         producers.entries[index].coordinatorEpoch = coordinatorEpoch
-        producers.entries[index].lastTimestamp = header.maxTimestamp
+        producers.entries[index].lastTimestamp = time
         producers.entries[index].currentTransactionFirstOffset = nil
         guard let firstOffset else { return nil }
         return CompletedTransaction(
@@ -331,12 +345,6 @@ public struct ProducerStates: Sendable {
     /// Transactions whose markers lie below the high watermark become stable.
     public mutating func onHighWatermarkUpdated(_ highWatermark: Offset) {
         unreplicated.remove(endedBefore: highWatermark)
-    }
-
-    /// The timestamp of the last batch in the oldest open transaction. An old value indicates a hanging
-    /// transaction.
-    public var oldestTransactionLastTimestamp: Timestamp? {
-        ongoing.first.flatMap { entry(of: $0.producerID)?.lastTimestamp }
     }
 
     // MARK: Forgetting and loading

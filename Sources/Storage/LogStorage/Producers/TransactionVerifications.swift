@@ -58,9 +58,7 @@ struct TransactionVerifications: Sendable {
             if producerEpoch > entry.producerEpoch {
                 entry.producerEpoch = producerEpoch
                 entry.lowestSequence = sequence
-            } else if producerEpoch == entry.producerEpoch
-                && sequence.rawValue < entry.lowestSequence.rawValue
-            {
+            } else if producerEpoch == entry.producerEpoch && sequence.isAtOrBefore(entry.lowestSequence) {
                 entry.lowestSequence = sequence
             }
             entries[producerID] = entry

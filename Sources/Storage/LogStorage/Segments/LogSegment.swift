@@ -490,8 +490,10 @@ final class LogSegment {
         return createdMilliseconds
     }
 
-    func oldestMilliseconds() throws -> Int64? {
+    /// The time from which `max.compaction.lag.ms` counts. Records may have no timestamps, or future ones.
+    func oldestMilliseconds() throws -> Int64 {
         if firstTimestamp == nil { try loadFirstTimestamp() }
-        return firstTimestamp?.rawValue
+        guard let first = firstTimestamp?.rawValue, first > 0 else { return createdMilliseconds }
+        return min(first, createdMilliseconds)
     }
 }

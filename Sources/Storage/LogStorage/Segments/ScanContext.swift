@@ -20,4 +20,11 @@ public final class ScanContext {
 
     var now: Timestamp { Timestamp(timeSource.wallClockMilliseconds()) }
     var expiryTime: Timestamp { Timestamp(timeSource.clusterTime().forExpiry) }
+
+    /// The time from which a batch's producer expires: the leader's stamp if the batch has one, or else the
+    /// present. A batch that is copied or replayed is older than that, so its producer is only kept longer.
+    func appendTime(of header: RecordBatchHeader) -> Timestamp {
+        header.attributes.timestampType == .logAppendTime
+            ? header.maxTimestamp : Timestamp(timeSource.clusterTime().latest)
+    }
 }

@@ -76,11 +76,6 @@ extension PartitionLog {
             lastStableOffset: lastStableOffset)
     }
 
-    /// Rolls the active segment so that it can be uploaded, unless that would wait for the disk.
-    public func rollForUpload() throws(LogError) {
-        if directory.activity.pace == .normal, !isLeavingLane, !hasFileWork { try roll() }
-    }
-
     /// The segment with `offset`, or the first one. Nil if it is active, or not all its records are stable.
     public func closedSegment(at offset: Offset, _ access: DiskAccess) throws(LogError) -> ClosedSegment? {
         try checkUsable()
@@ -102,15 +97,15 @@ extension PartitionLog {
 }
 
 extension ProducerEntry {
-    /// The entry with its last batch below `end`; nil if later batches tell all about the producer. It has no
+    /// The entry with its batches below `end`; nil if later batches tell all about the producer. It has no
     /// open transaction, because only stable records are uploaded.
     fileprivate func state(before end: Offset) -> ProducerEntry? {
-        let last = (0..<batchCount).map { batch(at: $0) }.last { $0.lastOffset < end }
-        if last == nil, batchCount > 0 { return nil }
+        let batches = (0..<batchCount).map { batch(at: $0) }.filter { $0.lastOffset < end }
+        if batches.isEmpty, batchCount > 0 { return nil }
         var entry = ProducerEntry(
             producerID: producerID, producerEpoch: producerEpoch, coordinatorEpoch: coordinatorEpoch,
             lastTimestamp: lastTimestamp)
-        if let last { entry.retain(last) }
+        for batch in batches { entry.retain(batch) }
         return entry
     }
 }
