@@ -115,7 +115,7 @@ final class TieredPartition {
         case .commit(let change): manifest = manifest.applying(change) ?? manifest
         case .publish(let manifest): try writer.publish(manifest, keys)
         case .sweep(let sweep): try writer.run(sweep, keys)
-        case .roll: try log.rollForUpload()
+        case .roll: try log.rollUnlessBusy()
         case .upload(let start):
             guard let source = try log.closedSegment(at: start, .blocking) else { break }
             nonce += 1

@@ -15,6 +15,8 @@ final class ClientHistory {
     private struct Written {
         let partition: Int
         let transaction: Int?
+        /// The client whose records must keep their order, if it has idempotence.
+        let writer: Int32?
         /// Nil while it is not acknowledged.
         var offset: Int64?
     }
@@ -35,9 +37,11 @@ final class ClientHistory {
     // MARK: Writing
 
     /// - Returns: the numbers of new records.
-    func begin(_ count: Int, in partition: Int, transaction: Int? = nil) -> [Int] {
+    func begin(_ count: Int, in partition: Int, transaction: Int? = nil, writer: Int32? = nil) -> [Int] {
         let first = written.count
-        for _ in 0..<count { written.append(Written(partition: partition, transaction: transaction)) }
+        for _ in 0..<count {
+            written.append(Written(partition: partition, transaction: transaction, writer: writer))
+        }
         return Array(first..<written.count)
     }
 
@@ -103,12 +107,18 @@ final class ClientHistory {
     func check(_ found: [[(offset: Int64, record: Int)]]) -> String? {
         var offsets: [Int: Int64] = [:]
         for (partition, records) in found.enumerated() {
+            var lastRecords: [Int32: Int] = [:]
             for (offset, record) in records {
                 guard written.indices.contains(record), written[record].partition == partition else {
                     return "partition \(partition) has record \(record), which was not written to it"
                 }
                 if let before = offsets.updateValue(offset, forKey: record) {
                     return "record \(record) is in partition \(partition) at \(before) and at \(offset)"
+                }
+                if let writer = written[record].writer,
+                    let later = lastRecords.updateValue(record, forKey: writer), later > record
+                {
+                    return "record \(record) is reordered: it follows \(later) in partition \(partition)"
                 }
             }
             let read = Dictionary(uniqueKeysWithValues: records.map { ($0.offset, $0.record) })
@@ -169,7 +179,8 @@ extension ClusterSimulation {
         acknowledged(batch.partition)
         guard offset.rawValue >= 0 else { return }
         let epoch =
-            metadata.topics[Self.topic]?.partitions[batch.partition].leaderEpoch.rawValue ?? 0
+            metadata.topics[Self.topic]?.partitions.dropFirst(batch.partition).first?.leaderEpoch.rawValue
+            ?? 0
         checker.noteAcknowledged(
             .init(
                 partition: batch.partition, firstOffset: offset.rawValue, count: Int64(batch.records.count),

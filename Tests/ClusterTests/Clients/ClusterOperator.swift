@@ -3,7 +3,7 @@ import ClusterMetadata
 import KafkaProtocol
 import RecordFormat
 
-/// Creates the topic, and later moves leaders and replicas of its partitions.
+/// Creates and enlarges the topic, and later moves leaders and replicas of its partitions.
 final class ClusterOperator: SimulatedClient {
     private lazy var quorum = QuorumWatch(self)
 
@@ -30,23 +30,39 @@ final class ClusterOperator: SimulatedClient {
 
     private func createTopic() {
         activity = "creates the topic"
-        var switches = simulation.tiering == nil ? [] : ["remote.storage.enable"]
-        if simulation.relay != nil { switches.append("dmq.replica.bucket.enable") }
+        var settings = ["max.message.bytes": "\(IdempotentProducer.maximumBatchByteCount)"]
+        if simulation.tiering != nil { settings["remote.storage.enable"] = "true" }
+        if simulation.relay != nil { settings["dmq.replica.bucket.enable"] = "true" }
+        let count = simulation.planner.faults.contains(.addPartitions) ? 1 : ClusterSimulation.partitionCount
         let request = CreateTopicsRequest(
             topics: [
                 .init(
-                    name: ClusterSimulation.topic, numPartitions: Int32(ClusterSimulation.partitionCount),
-                    replicationFactor: 3,
-                    configs: switches.map { .init(name: $0, value: "true") })
+                    name: ClusterSimulation.topic, numPartitions: Int32(count), replicationFactor: 3,
+                    configs: settings.sorted { $0.key < $1.key }.map { .init(name: $0.key, value: $0.value) })
             ], timeoutMilliseconds: 500)
         ask(request, 5...5, of: anyNode) { [self] answer in
             let code = answer?.body.topics.first?.errorCode
-            if code == ErrorCode.none || code == .topicAlreadyExists {
-                activity = "has created the topic"
-                isFinished = true
-                return
-            }
+            if code == ErrorCode.none || code == .topicAlreadyExists { return grow(from: count) }
             later(50...150) { [self] in createTopic() }
+        }
+    }
+
+    /// Adds the missing partitions one by one.
+    private func grow(from count: Int) {
+        guard count < ClusterSimulation.partitionCount else {
+            activity = "has created the topic"
+            isFinished = true
+            return
+        }
+        activity = "adds a partition"
+        let request = CreatePartitionsRequest(
+            topics: [.init(name: ClusterSimulation.topic, count: Int32(count + 1), assignments: nil)],
+            timeoutMilliseconds: 500)
+        later(50...400) { [self] in
+            ask(request, 2...3, of: anyNode) { [self] answer in
+                let code = answer?.body.results.first?.errorCode
+                grow(from: code == ErrorCode.none || code == .invalidPartitions ? count + 1 : count)
+            }
         }
     }
 

@@ -66,8 +66,12 @@ final class PipelinedProducer: SimulatedClient {
 
     private func send(_ batch: SentBatch) {
         let (partition, leader) = (batch.partition, leaders[batch.partition])
+        guard leader > 0 else {
+            streams[partition].hasFailed = true
+            return findLeaders()
+        }
         streams[partition].inFlightCount += 1
-        produce(batch, 9...12) { [self] part in
+        produce(batch, 9...12, at: leader) { [self] part in
             streams[partition].inFlightCount -= 1
             if let part, part.errorCode == .none {
                 simulation.noteAcknowledged(batch, at: part.baseOffset)

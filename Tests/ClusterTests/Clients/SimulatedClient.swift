@@ -16,6 +16,9 @@ class SimulatedClient: CustomStringConvertible {
     private var formerLinks: [NodeLink] = []
     /// By partition; -1 where none is known.
     private(set) var leaders = [Int32](repeating: -1, count: ClusterSimulation.partitionCount)
+    /// As with real clients, metadata with a lower leader epoch are ignored (KIP-320).
+    private var leaderEpochs = [LeaderEpoch](repeating: .none, count: ClusterSimulation.partitionCount)
+    private var topicID = TopicID.none
     private var isAskingForLeaders = false
     /// It begins nothing new.
     private(set) var isEnding = false
@@ -107,12 +110,24 @@ class SimulatedClient: CustomStringConvertible {
         isAskingForLeaders = true
         let request = MetadataRequest(
             topics: [.init(name: ClusterSimulation.topic)], allowAutoTopicCreation: false)
-        ask(request, 9...9, of: anyNode) { [self] answer in
+        ask(request, 12...12, of: anyNode) { [self] answer in
             isAskingForLeaders = false
-            for partition in answer?.body.topics.first?.partitions ?? [] {
-                leaders[Int(partition.partitionIndex)] = partition.leaderID
+            guard let topic = answer?.body.topics.first, topic.errorCode == .none else { return }
+            topicID = topic.topicID
+            for partition in topic.partitions {
+                let index = Int(partition.partitionIndex)
+                guard partition.leaderEpoch >= leaderEpochs[index] else { continue }
+                (leaders[index], leaderEpochs[index]) = (partition.leaderID, partition.leaderEpoch)
             }
         }
+    }
+
+    /// Where to send a batch; nil while the partition has no leader. For a partition that it has not heard of,
+    /// the client tries a broker, as if it had learned of the partition before that broker.
+    func presumedLeader(of partition: Int) -> Int32? {
+        if leaders[partition] > 0 { return leaders[partition] }
+        findLeaders()
+        return leaderEpochs[partition] == .none ? 1 + Int32(partition % simulation.servers.count) : nil
     }
 
     /// Finds the coordinator of a group (type 0) or a transactional ID (type 1).
@@ -125,27 +140,22 @@ class SimulatedClient: CustomStringConvertible {
 
     /// What one partition of a produce request is answered.
     func produce(
-        _ batch: SentBatch, transactionalID: String? = nil, _ versions: ClosedRange<Int16>,
+        _ batch: SentBatch, transactionalID: String? = nil, _ versions: ClosedRange<Int16>, at leader: Int32,
         _ done: @escaping (ProduceResponse.PartitionProduceResponse?) -> Void
     ) {
-        let leader = leaders[batch.partition]
-        guard leader > 0 else {
-            findLeaders()
-            return done(nil)
-        }
         let request = ProduceRequest(
             transactionalID: transactionalID, acks: -1, timeoutMilliseconds: 400,
             topicData: [
                 .init(
-                    name: ClusterSimulation.topic,
+                    name: ClusterSimulation.topic, topicID: topicID,
                     partitionData: [.init(index: Int32(batch.partition), records: .inline(batch.bytes))])
             ])
-        ask(request, versions, of: leader) { [self] answer in
+        // Version 13 names the topic by its ID.
+        ask(request, topicID == .none ? versions.clamped(to: 0...12) : versions, of: leader) {
+            [self] answer in
             let part = answer?.body.responses.first?.partitionResponses.first
             if part == nil || part?.errorCode.isRetriable == true { findLeaders() }
-            // A broker that does not know yet that another leads may lack the batches before this one.
-            let isOld = simulation.decision(about: batch.partition)?.leader != leader
-            done(isOld && part?.errorCode == .outOfOrderSequenceNumber ? nil : part)
+            done(part)
         }
     }
 }

@@ -2,7 +2,8 @@ import Base
 import KafkaProtocol
 import RecordFormat
 
-/// Writes transactions to several partitions, and commits or aborts them.
+/// Writes transactions to several partitions, and commits or aborts them. Version 1 is that of librdkafka,
+/// and version 2 that of Java.
 final class TransactionalProducer: SimulatedClient {
     /// 1: partitions are added to a transaction before it writes to them. 2: writing adds them, and each
     /// transaction has an epoch of its own (KIP-890).
@@ -11,16 +12,22 @@ final class TransactionalProducer: SimulatedClient {
     private var coordinator: Int32 = -1
     private var producerID = ProducerID.none
     private var epoch = ProducerEpoch(0)
-    private var sequences = [Int32](repeating: 0, count: ClusterSimulation.partitionCount)
+    private var windows: [BatchWindow] = []
     private var transaction = 0
-    /// Batches of the transaction that are not acknowledged yet.
-    private var unacknowledged = 0
+    /// The partitions in which batches of the transaction are under way.
+    private var waiting: Set<Int> = []
     private var hasFailed = false
 
     init(_ id: Int32, _ simulation: ClusterSimulation, version: Int) throws {
         self.version = version
         transactionalID = "producer-\(id)"
         try super.init(id, simulation)
+        windows = (0..<ClusterSimulation.partitionCount).map { partition in
+            let window = BatchWindow(
+                partition, self, version == 1 ? .librdkafka : .java, transactionalID: transactionalID)
+            window.onRest = { [unowned self] in rest(partition, because: $0) }
+            return window
+        }
     }
 
     override func start() {
@@ -48,7 +55,10 @@ final class TransactionalProducer: SimulatedClient {
             }
             producerID = body.producerID
             epoch = body.producerEpoch
-            sequences = sequences.map { _ in 0 }
+            for window in windows {
+                window.discardBatches()
+                window.begin(producerID, epoch)
+            }
             note("begins anew")
             begin()
         }
@@ -64,7 +74,7 @@ final class TransactionalProducer: SimulatedClient {
         transaction = simulation.history.beginTransaction()
         hasFailed = false
         let count = 1 + Int(random.next() % 3)
-        let partitions = Array(sequences.indices.shuffled(using: &random).prefix(count))
+        let partitions = Array(windows.indices.shuffled(using: &random).prefix(count))
         if version == 1 { add(partitions) } else { write(to: partitions) }
     }
 
@@ -83,26 +93,21 @@ final class TransactionalProducer: SimulatedClient {
                 if codes != nil { return write(to: partitions) }
                 return again { [self] in add(partitions) }
             }
-            if isLost(problem) { return startAnew() }
+            if problem != .operationNotAttempted, isLost(problem) { return startAnew() }
             again { [self] in add(partitions) }
         }
     }
 
     private func write(to partitions: [Int]) {
         activity = "writes in a transaction"
+        waiting = Set(partitions)
+        let timestamp = Timestamp(now.rawValue - (random.chance(1, in: 3) ? 2 * 86_400_000 : 0))
         for partition in partitions {
-            do {
+            for _ in 0..<(random.chance(1, in: 4) ? BatchWindow.size : 1) {
                 let records = simulation.history.begin(
-                    1 + Int(random.next() % 2), in: partition, transaction: transaction)
-                let batch = try SentBatch(
-                    partition: partition, records: records, valueByteCount: Int(random.next() % 200),
-                    timestamp: now, producerID: producerID, epoch: epoch, sequence: sequences[partition],
-                    isTransactional: true)
-                sequences[partition] += Int32(records.count)
-                unacknowledged += 1
-                send(batch)
-            } catch {
-                simulation.fail("no batch: \(error)")
+                    1 + Int(random.next() % 2), in: partition, transaction: transaction, writer: process.id)
+                windows[partition].add(
+                    records, valueByteCount: Int(random.next() % 200), timestamp: timestamp)
             }
         }
     }
@@ -111,26 +116,22 @@ final class TransactionalProducer: SimulatedClient {
         simulation.trace.note("\(transactionalID), epoch \(epoch), transaction \(transaction): \(text)")
     }
 
-    private func send(_ batch: SentBatch) {
-        produce(batch, transactionalID: transactionalID, version == 1 ? 9...11 : 12...12) { [self] part in
-            let outcome = part.map { "\($0.errorCode) at \($0.baseOffset)" } ?? "no answer"
-            note("partition \(batch.partition): \(outcome)")
-            if let part, part.errorCode == .none || part.errorCode == .duplicateSequenceNumber {
-                simulation.noteAcknowledged(batch, at: part.baseOffset)
-            } else if let code = part?.errorCode, isLost(code) {
-                hasFailed = true
-            } else if !hasFailed {
-                return later(10...60) { [self] in send(batch) }
-            }
-            unacknowledged -= 1
-            if unacknowledged > 0 { return }
-            if hasFailed { return startAnew() }
-            let isCommit = !random.chance(1, in: 4)
-            simulation.history.end(transaction, isCommit ? .committing : .aborted)
-            // A producer that waits too long finds its transaction aborted.
-            let pause: ClosedRange<Int64> = random.chance(1, in: 30) ? 1500...3000 : 0...20
-            later(pause) { [self] in end(isCommit: isCommit) }
+    private func rest(_ partition: Int, because stop: BatchWindow.Stop?) {
+        switch stop {
+        case .failed(let code): if !isLost(code) { simulation.fail("\(self) gives records up after \(code)") }
+        // The transaction is aborted, which only a fault of the producer or a time-out may cause.
+        case .needsEpoch(let code): simulation.fail("\(self): \(code)")
+        case nil: break
         }
+        if stop != nil { hasFailed = true }
+        waiting.remove(partition)
+        guard waiting.isEmpty else { return }
+        if hasFailed { return startAnew() }
+        let isCommit = !random.chance(1, in: 4)
+        simulation.history.end(transaction, isCommit ? .committing : .aborted)
+        // A producer that waits too long finds its transaction aborted.
+        let pause: ClosedRange<Int64> = random.chance(1, in: 30) ? 1500...3000 : 0...30
+        later(pause) { [self] in end(isCommit: isCommit) }
     }
 
     private func end(isCommit: Bool) {
@@ -146,7 +147,7 @@ final class TransactionalProducer: SimulatedClient {
                 if isCommit { simulation.history.end(transaction, .committed) }
                 if version == 2 {
                     if body.producerEpoch != epoch || body.producerID != producerID {
-                        sequences = sequences.map { _ in 0 }
+                        for window in windows { window.begin(body.producerID, body.producerEpoch) }
                     }
                     producerID = body.producerID
                     epoch = body.producerEpoch

@@ -32,7 +32,7 @@ extension ClusterSimulation {
             "log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
             "log.cleaner.dedupe.buffer.size": "1048576", "log.cleaner.io.buffer.size": "65536",
             "dmq.disk.reserve.bytes": "16384", "dmq.disk.timeout.ms": "500",
-            "dmq.scrub.interval.ms": "2000",
+            "dmq.scrub.interval.ms": "2000", "log.retention.check.interval.ms": "700",
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]

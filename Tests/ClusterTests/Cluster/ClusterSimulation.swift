@@ -79,13 +79,17 @@ final class ClusterSimulation {
 
     static let topic = "events"
     static let partitionCount = 3
+    /// What a node's number of lanes is drawn from. Large nodes are rarer, because they take longer to simulate.
+    static let laneCounts = [1, 1, 1, 2, 2, 3, 3, 4, 8, 16]
     private static let millisecond: UInt64 = 1_000_000
     /// Far more than any run has.
     private static let maximumEventCount = 5_000_000
     /// How long everything may take that has to happen once the faults are over.
     var settleMilliseconds: UInt64 = 30_000
 
-    /// - Parameter faults: what goes wrong; nil: the seed decides.
+    /// - Parameters:
+    ///   - faults: what goes wrong; nil: the seed decides.
+    ///   - laneCount: of each node; nil: the seed decides.
     init(
         seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil, serverCount: Int32? = nil,
         laneCount: Int? = nil
@@ -96,12 +100,12 @@ final class ClusterSimulation {
         self.bug = bug
         random = SeededGenerator(seed: seed)
         trace = SimulationTrace(clock)
-        let hasSeveral = random.chance(1, in: faults == nil ? 3 : 4) || faults?.contains(.moveLane) == true
-        // With three, a partition can move between two lanes that both get their metadata from the first.
-        let hasThree = seed % 2 == 0 && faults?.contains(.moveLane) != false
-        let laneCount = laneCount ?? (hasSeveral ? hasThree ? 3 : 2 : 1)
+        let laneCounts = Self.laneCounts.filter { $0 > 1 || faults?.contains(.moveLane) != true }
+        let common = laneCounts[Int(random.next() % UInt64(laneCounts.count))]
+        let isMixed = random.chance(1, in: 4)
         for id in 1...(serverCount ?? (random.chance(1, in: 3) ? 4 : 3)) as ClosedRange<Int32> {
-            servers.append(SimulatedServer(id, clock, laneCount: laneCount, &random))
+            let drawn = isMixed ? laneCounts[Int(random.next() % UInt64(laneCounts.count))] : common
+            servers.append(SimulatedServer(id, clock, laneCount: laneCount ?? drawn, &random))
             servers.last?.varyDataPath(seed: seed)
         }
         network = try SimulatedNetwork(self)
@@ -436,7 +440,8 @@ extension ClusterSimulation: CheckedCluster {
 
     func decision(about index: Int) -> CheckedPartition? {
         let partition = checkedPartitions[index]
-        guard let topic = metadata.topics[partition.topic] else { return nil }
+        guard let topic = metadata.topics[partition.topic], partition.partition < topic.partitions.count
+        else { return nil }
         let image = topic.partitions[Int(partition.partition)]
         return CheckedPartition(
             replicas: image.replicas, inSync: image.inSyncReplicas,

@@ -21,6 +21,12 @@ struct ClusterSimulationTests {
             faultMilliseconds: 1500)
     }
 
+    @Test("nor when producers lose responses at restarts, or write to partitions that are just being made")
+    func retries() throws {
+        let seeds = Seeds.range(debug: 1, release: 4, cost: 10)
+        try run(seeds, [.stop, .kill, .loseResponses, .addPartitions], faultMilliseconds: 3000)
+    }
+
     private func run(
         _ seeds: Range<UInt64>, _ faults: [ClusterFault]? = nil, faultMilliseconds: UInt64
     ) throws {

@@ -20,6 +20,7 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case delay = "packets are late, and connections overtake each other"
     case reset = "connections are reset, and what is on its way is lost"
     case repeatRequests = "requests arrive twice, the second time late"
+    case loseResponses = "producers lose the responses to all batches in flight"
 
     // Disks and clocks
     case slowDisk = "disks are slow"
@@ -36,6 +37,7 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case compact = "logs begin new segments and are compacted all the time"
 
     // Operators
+    case addPartitions = "the topic gets partitions while clients write to them"
     case moveLeader = "leaders are moved"
     case moveReplica = "replicas are moved"
     case changeVoters = "controllers leave the quorum and come back"
@@ -44,6 +46,9 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case deleteTopic = "a topic is deleted and created again while it is compacted"
     case moveLog = "logs move between log directories"
     case moveLane = "partitions move between lanes"
+
+    /// Whether a node ends without closing its logs.
+    var isCrash: Bool { [.kill, .losePower, .loseAllPower, .crashInChange].contains(self) }
 
     var testDescription: String { rawValue }
 }

@@ -8,7 +8,7 @@ import RecordFormat
 // Partitions move between lanes all the time, so that other faults meet each step of a move.
 extension FaultPlanner {
     func moveLanesOften() {
-        guard servers[0].laneCount > 1 else { return }
+        guard servers.contains(where: { $0.laneCount > 1 }) else { return }
         simulation.schedule(after: draw(milliseconds: 60)) { [self] in
             if simulation.isCalm { return }
             moveLanes(of: servers[Int(simulation.random.next() % UInt64(servers.count))])

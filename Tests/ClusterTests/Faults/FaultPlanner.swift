@@ -48,16 +48,28 @@ final class FaultPlanner {
     private func planNext() {
         simulation.schedule(after: draw(milliseconds: 2 * intervalMilliseconds)) { [self] in
             if simulation.isCalm { return }
-            if !isSuspended, let fault = faults.randomElement(using: &simulation.random) { carryOut(fault) }
+            if !isSuspended, let fault = weightedFaults.randomElement(using: &simulation.random) {
+                carryOut(fault)
+            }
             planNext()
         }
+    }
+
+    /// Orderly restarts are as frequent as crashes, unless a run is about one kind of fault.
+    private var weightedFaults: [ClusterFault] {
+        let missingCount = faults.count(where: \.isCrash) - faults.count { $0 == .stop }
+        return faults + Array(repeating: .stop, count: faults.count > 1 ? max(0, missingCount) : 0)
     }
 
     private func carryOut(_ fault: ClusterFault) {
         let server = servers[Int(simulation.random.next() % UInt64(servers.count))]
         switch fault {
         case .kill: if mayCrash(server) { simulation.crash(server, losesPower: false) }
-        case .stop: simulation.stopInOrder(server)
+        case .stop:
+            let others = simulation.random.chance(1, in: 4) ? servers.filter { $0 !== server } : []
+            for one in [server] + others.filter({ _ in simulation.random.chance(2, in: 3) }) {
+                simulation.stopInOrder(one)
+            }
         case .pause: pause(simulation.random.chance(1, in: 2) ? leader() ?? server : server)
         case .losePower: if mayCrash(server) { simulation.crash(server, losesPower: true) }
         case .loseAllPower:
@@ -69,7 +81,9 @@ final class FaultPlanner {
             let (down, up) = (100 + simulation.random.next() % 500, 20 + simulation.random.next() % 200)
             flap(server.id, downMilliseconds: down, upMilliseconds: up, count: 3)
         // These are there all the time.
-        case .delay, .reset, .repeatRequests, .compact: return
+        case .delay, .reset, .repeatRequests, .loseResponses, .compact: return
+        // See `ClusterOperator`.
+        case .addPartitions: return
         // See `commitBegins`.
         case .failCoordinator: return
         case .slowDisk, .stallDisk, .hangDisk, .fullDisk, .failWrite, .failSync:

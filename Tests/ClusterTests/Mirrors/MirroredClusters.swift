@@ -46,7 +46,9 @@ final class MirroredClusters {
         self.simulation = simulation
         for id: Int32 in 11...13 {
             let server = SimulatedServer(
-                id, simulation.clock, laneCount: 1 + Int(simulation.seed % 2), &simulation.random)
+                id, simulation.clock,
+                laneCount: simulation.servers[Int(id) % simulation.servers.count].laneCount,
+                &simulation.random)
             simulation.secondCluster.append(server)
         }
         simulation.visitor = client

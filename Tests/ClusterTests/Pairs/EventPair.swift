@@ -33,7 +33,7 @@ struct EventPair {
         // A run depends on its name, and not on the other pairs that were selected.
         let seed = name.utf8.reduce(seed) { $0 &* 31 &+ UInt64($1) }
         let tiered = TieredCluster(
-            try ClusterSimulation(seed: seed, faults: [], serverCount: 3, laneCount: seed % 8 == 0 ? 2 : 1))
+            try ClusterSimulation(seed: seed, faults: [], serverCount: 3))
         configure(tiered.simulation)
         let problems = ScriptedCluster.problems(in: tiered.simulation) { cluster in
             let run = try PairRun(self, cluster, tiered.store)

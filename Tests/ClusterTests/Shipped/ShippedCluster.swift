@@ -39,7 +39,7 @@ final class ShippedCluster {
     private static let faults: [ClusterFault] = [
         .kill, .stop, .pause, .losePower, .loseAllPower, .crashInChange, .isolate, .cutOneWay, .firewall,
         .flap,
-        .delay, .reset, .slowDisk, .stallDisk, .hangDisk, .moveLeader,
+        .delay, .reset, .slowDisk, .stallDisk, .hangDisk, .moveLeader, .loseResponses,
     ]
 
     /// Other simulations shorten these.
