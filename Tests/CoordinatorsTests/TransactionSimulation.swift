@@ -255,9 +255,7 @@ final class TransactionSimulation: VirtualTimeSimulation {
         let live = runtime.machine
         #expect(Set(replayed.entries.keys) == Set(live.entries.keys))
         for (id, entry) in live.entries {
-            var durable = entry.transaction
-            durable.lastProducerEpoch = .none
-            #expect(replayed.entries[id]?.transaction == durable)
+            #expect(replayed.entries[id]?.transaction == entry.transaction)
             #expect(entry.unmarked.isSubset(of: entry.transaction.partitions))
             if !entry.transaction.state.isPrepared { #expect(entry.unmarked.isEmpty) }
         }

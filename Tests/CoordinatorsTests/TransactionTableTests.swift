@@ -124,9 +124,7 @@ import Testing
                 #expect("\(after.state)" == state, "version \(version), \(place), \(question)")
                 // What changes nothing is not written, and what is written reads the same.
                 let replayed = try TransactionMachine.replaying(node.log, node.settings)
-                var durable = after
-                durable.lastProducerEpoch = .none
-                #expect(replayed.entries["t"]?.transaction == durable)
+                #expect(replayed.entries["t"]?.transaction == after)
             }
         }
     }

@@ -14,7 +14,7 @@ public struct Transaction: Hashable, Sendable {
     public var nextProducerID = ProducerID.none
     public var producerEpoch: ProducerEpoch
     /// The producer epoch before its last increase. A producer that missed the response with the new epoch
-    /// retries with this one. Kept only in memory, as in Kafka.
+    /// retries with this one. Kafka does not store it, and fences such a producer after a restart.
     public var lastProducerEpoch = ProducerEpoch.none
     public var timeoutMilliseconds: Int32
     public var state = TransactionState.empty
@@ -44,6 +44,8 @@ public struct Transaction: Hashable, Sendable {
         previousProducerID = value.previousProducerID
         nextProducerID = value.nextProducerID
         producerEpoch = value.producerEpoch
+        let lastEpoch = LastProducerEpochField.read(value.unknownTaggedFields).flatMap(Int16.init(exactly:))
+        lastProducerEpoch = lastEpoch.map { ProducerEpoch($0) } ?? .none
         timeoutMilliseconds = value.transactionTimeoutMilliseconds
         self.state = state
         startTimestamp = value.transactionStartTimestampMilliseconds

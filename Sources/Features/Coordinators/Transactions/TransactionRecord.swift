@@ -19,7 +19,7 @@ public enum TransactionRecord: CoordinatorRecord, Equatable {
             return CoordinatorRecordBytes(
                 key: try TransactionLogKey(transactionalID: id).encodedVersioned(Self.keyVersion), value: nil)
         case .state(let transaction):
-            let value = TransactionLogValue(
+            var value = TransactionLogValue(
                 producerID: transaction.producerID, previousProducerID: transaction.previousProducerID,
                 nextProducerID: transaction.nextProducerID, producerEpoch: transaction.producerEpoch,
                 transactionTimeoutMilliseconds: transaction.timeoutMilliseconds,
@@ -32,6 +32,11 @@ public enum TransactionRecord: CoordinatorRecord, Equatable {
                 transactionLastUpdateTimestampMilliseconds: transaction.updateTimestamp,
                 transactionStartTimestampMilliseconds: transaction.startTimestamp,
                 clientTransactionVersion: transaction.clientVersion)
+            if transaction.lastProducerEpoch != .none {
+                value.unknownTaggedFields = [
+                    LastProducerEpochField.make(Int64(transaction.lastProducerEpoch.rawValue))
+                ]
+            }
             return CoordinatorRecordBytes(
                 key: try TransactionLogKey(transactionalID: transaction.id).encodedVersioned(
                     Self.keyVersion), value: try value.encodedVersioned(Self.valueVersion))

@@ -693,6 +693,22 @@ public enum KnownEpochField {
     }
 }
 
+/// In `TransactionLogValue`: The producer epoch before its last increase, with which a producer repeats
+/// InitProducerId.
+public enum LastProducerEpochField {
+    public static let tag: UInt32 = 10190
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `RegisterBrokerRecord`: For a fenced registration: `BrokerImage.lastUnfencedEpoch` of the one that it
 /// replaces. Without the field the registration counts as one that has been unfenced.
 public enum LastUnfencedEpochField {
