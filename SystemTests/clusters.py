@@ -15,6 +15,7 @@ from typing import Any
 import confluent_kafka
 
 from harness import SECURED_NODES, System, make_certificates, stores
+from relays import Relay
 from rest_client import basic
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -104,6 +105,12 @@ class Cluster:
             self.launch(node)
         for node in nodes if waits else ():
             wait_for(f"node {node}", partial(self.is_ready, node))
+
+    def start_behind(self, relay: Relay, node: int) -> None:
+        """Starts a node that advertises the relay's address, and waits until it is ready."""
+        self.addresses[node] = f"127.0.0.1:{relay.broker_port}"
+        self.launch(node, {"advertised.listeners": f"{self.listener}://{relay.address}"})
+        wait_for(f"node {node}", partial(self.is_ready, node))
 
     def stop(self, *names: Name, kills: bool = False) -> list[int]:
         """Ends the processes together, and returns their exit statuses."""

@@ -211,9 +211,7 @@ def test_a_drain_is_planned_through_a_broker_that_still_shows_a_completed_move(s
     cluster = Cluster(system, WITHOUT_BALANCER)
     cluster.dmq("topic", "create", "events", "-p", 1)
     with LaggingBroker() as relay:
-        cluster.addresses[4] = f"127.0.0.1:{relay.broker_port}"
-        cluster.launch(4, {"advertised.listeners": f"PLAINTEXT://{relay.address}"})
-        eventually(lambda: cluster.is_ready(4))
+        cluster.start_behind(relay, 4)
         cluster.fill(5000)
         cluster.throttle(1000)
         move(cluster, [1, 2, 4])

@@ -46,9 +46,7 @@ def cluster(system, relay):
     # Another controller would get requests past the relay, so a stall must cause no election.
     settings = {"num.partitions": 1, "controller.quorum.fetch.timeout.ms": 30_000}
     nodes = Cluster(system, settings, voters=1, starts=False)
-    nodes.addresses[1] = f"127.0.0.1:{relay.broker_port}"
-    nodes.launch(1, {"advertised.listeners": f"PLAINTEXT://{relay.address}"})
-    eventually(lambda: nodes.is_ready(1))
+    nodes.start_behind(relay, 1)
     return nodes
 
 
