@@ -11,7 +11,10 @@ import sys
 
 import pytest
 
+import stored_dead_letters
+import stored_deleted
 import stored_features
+import stored_results
 import stored_schemas
 import stored_set_aside
 import stored_streams
@@ -23,10 +26,11 @@ FIRST_RELEASE = "ff5658d"
 # The first release had no replication, no backups and no public client.
 LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
 ENDS = ["clean", "killed"]
-# tools/test compares this file with the built module, through tools/client-interface.
+# tools/test compares these files with the built modules, through tools/client-interface.
 CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
+EMBEDDED_INTERFACE = ROOT / "SystemTests/embedded-interface.txt"
 # The stored records and offsets are older than the default retention times.
-SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "1000000"}
+SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "100000000"}
 
 
 def releases_with(archive):
@@ -92,9 +96,24 @@ def test_the_streams_group_of_a_release_continues_with_its_members_tasks_and_off
     stored_streams.compare(system, RELEASED / release)
 
 
-def compare_client(interface, release):
+@pytest.mark.parametrize("release", releases_with(stored_deleted.ARCHIVE))
+def test_a_topic_that_a_release_has_deleted_comes_back_whole_in_its_grace_period(system, release):
+    stored_deleted.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_dead_letters.ARCHIVE))
+def test_the_open_dead_letters_of_a_release_are_listed_and_sent_back(system, release):
+    stored_dead_letters.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_results.FILE))
+def test_a_report_shows_the_figures_in_the_result_file_of_a_release(system, release):
+    stored_results.compare(system, RELEASED / release)
+
+
+def compare_client(interface, release, name="client-interface.txt"):
     """Returns the exit status, and the changes that break programs of the release."""
-    released = RELEASED / release / "client-interface.txt"
+    released = RELEASED / release / name
     command = [sys.executable, ROOT / "tools/client_interface.py", "compare", interface, released]
     done = subprocess.run(command, capture_output=True, text=True)
     return done.returncode, done.stderr
@@ -103,6 +122,11 @@ def compare_client(interface, release):
 @pytest.mark.parametrize("release", LATER_RELEASES)
 def test_public_declarations_of_the_client_of_a_release_exist(release):
     assert compare_client(CLIENT_INTERFACE, release) == (0, "")
+
+
+@pytest.mark.parametrize("release", LATER_RELEASES)
+def test_public_declarations_of_the_embedded_broker_of_a_release_exist(release):
+    assert compare_client(EMBEDDED_INTERFACE, release, EMBEDDED_INTERFACE.name) == (0, "")
 
 
 def test_new_cases_and_missing_declarations_are_reported_also_in_types_of_other_modules(tmp_path):
@@ -184,13 +208,15 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     assert broker.stop() == 0
     run_cluster(system, "record", release)
     shutil.copy(CLIENT_INTERFACE, release / "client-interface.txt")
+    shutil.copy(EMBEDDED_INTERFACE, release)
     for end in ENDS:
         expect_complete(system, release, end)
     run_cluster(system, "compare", release)
     with taking_turns(stored_features.SOURCE_PORT):
         stored_features.record(system, release)
         stored_features.compare(system, release)
-    for stored in (stored_schemas, stored_set_aside, stored_streams):
+    kinds = stored_schemas, stored_set_aside, stored_streams, stored_deleted, stored_dead_letters
+    for stored in (*kinds, stored_results):
         stored.record(system, release)
         stored.compare(system, release)
     if name := os.environ.get("DMQ_RECORD_RELEASE"):

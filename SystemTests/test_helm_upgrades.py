@@ -18,7 +18,9 @@ from scripts.waiting import wait_for
 
 pytestmark = [pytest.mark.release, pytest.mark.containers, pytest.mark.seconds(20)]
 
-LAST_RELEASE = "d0da922"
+LAST_RELEASE = "2111e4b"
+# The last release whose chart makes an ordinary Secret when it is rendered without the cluster.
+UNGUARDED_RELEASE = "d0da922"
 SECURED = "--set=tls.secretName=certificate,scram.enabled=true"
 MANUAL = (ROOT / "docs/reference/kubernetes.md").read_text()
 GUIDE_PAGE = (GUIDE / "kubernetes.md").read_text()
@@ -271,7 +273,7 @@ def test_a_chart_that_is_rendered_without_the_cluster_cannot_replace_passwords(s
     def apply(chart, *options):
         return site.plane.apply_rendered(site.name, "shop", chart, SECURED, *options)
 
-    assert apply(released_chart(system, LAST_RELEASE) if first == "released" else CHART).status == 0
+    assert apply(released_chart(system, UNGUARDED_RELEASE) if first == "released" else CHART).status == 0
     passwords = site.passwords()
     refused = apply(CHART)
     assert site.passwords() == passwords

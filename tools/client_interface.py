@@ -1,6 +1,6 @@
-"""Lists and compares the declarations that a program gets with `import DMQClient`.
+"""Lists and compares the declarations that a program gets with `import DMQClient` or another library.
 
-    client_interface.py list BUILT                     prints each declaration of a build with its path
+    client_interface.py list BUILT MODULE              prints each declaration of a build with its path
     client_interface.py compare CURRENT RELEASED...    fails if a list breaks programs of a release
 
 The list has the module's own declarations, the types that it re-exports, and each type of this package that
@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
-CLIENT = "DMQClient"
 
 
 @dataclass(frozen=True)
@@ -57,16 +56,16 @@ def module_of(identifier: str) -> str | None:
     return name if name and any(ROOT.glob(f"Sources/*/{name}")) else None
 
 
-def exports() -> set[tuple[str, tuple[str, ...]]]:
+def exports(library: str) -> set[tuple[str, tuple[str, ...]]]:
     """The module and the path of each re-exported type. The path is empty for a whole module."""
-    sources = "\n".join(file.read_text("utf-8") for file in ROOT.glob(f"Sources/*/{CLIENT}/**/*.swift"))
+    sources = "\n".join(file.read_text("utf-8") for file in ROOT.glob(f"Sources/*/{library}/**/*.swift"))
     names = re.findall(r"^@_exported\s+(?:public )?import (?:[a-z]+ )?([\w.]+)", sources, re.MULTILINE)
     return {(module, tuple(path)) for module, *path in (name.split(".") for name in names)}
 
 
-def list_interface(built: str) -> list[str]:
-    pending = exports() | {(CLIENT, ())}
-    lines = {f"import: {'.'.join((module, *path))}" for module, path in exports()}
+def list_interface(built: str, library: str) -> list[str]:
+    pending = exports(library) | {(library, ())}
+    lines = {f"import: {'.'.join((module, *path))}" for module, path in exports(library)}
     followed: set[str] = set()
     while pending:
         module, path = pending.pop()
@@ -103,8 +102,8 @@ def read_list(path: str) -> set[str]:
 
 def main() -> None:
     match sys.argv[1:]:
-        case ["list", built]:
-            print("\n".join(list_interface(built)))
+        case ["list", built, library]:
+            print("\n".join(list_interface(built, library)))
         case ["compare", current, *releases] if releases:
             lines = read_list(current)
             faults = [

@@ -17,9 +17,10 @@ import urllib.request
 
 from records import PATIENCE_SECONDS
 
-# The programs, each with the commands that its help text does not list.
+# The programs, each with the commands that its help text does not list under "commands:".
 PROGRAMS = {
-    "dmq": [], "dmq-dump-log": [], "dmq-bench": ["produce", "consume", "end-to-end", "mixed", "metadata", "topics"]}
+    "dmq": [], "dmq-dump-log": [],
+    "dmq-bench": ["storage", "broker", "queue", "tls", "metadata", "acl", "planner", "scale", "client", "volume"]}
 
 
 def rest(bootstrap, path, body=None, method="GET"):

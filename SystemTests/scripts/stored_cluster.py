@@ -37,7 +37,7 @@ SETTINGS = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     # The stored records and offsets are older than the default retention times.
     "log.retention.ms=-1",
-    "offsets.retention.minutes=1000000",
+    "offsets.retention.minutes=100000000",
 ]
 
 

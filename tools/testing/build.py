@@ -14,6 +14,8 @@ import progress
 from report import Report, Result
 
 PROGRAMS = ("dmq", "dmq-bench", "dmq-dump-log")
+# The modules that other packages may import.
+LIBRARIES = ("DMQClient", "EmbeddedBroker")
 
 
 @dataclass(frozen=True)

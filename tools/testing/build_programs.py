@@ -12,11 +12,12 @@ from report import Report
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/build", description="Builds programs into .build/release.")
-    parser.add_argument("programs", nargs="*", metavar="PROGRAM", help=", ".join(build.PROGRAMS))
+    known = build.PROGRAMS + build.LIBRARIES
+    parser.add_argument("programs", nargs="*", metavar="PROGRAM", help=", ".join(known))
     parser.add_argument("--debug", action="store_true", help="build without optimization, into .build/debug")
     arguments = parser.parse_args()
     for name in arguments.programs:
-        if name not in build.PROGRAMS:
+        if name not in known:
             parser.error(f'there is no program "{name}"; the programs are {", ".join(build.PROGRAMS)}')
     chosen = build.DEBUG if arguments.debug else build.RELEASE
     if subprocess.run(["tools/install"], stdout=sys.stderr, check=False).returncode != 0:

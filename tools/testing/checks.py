@@ -1,4 +1,4 @@
-"""Formatter, linters, type checker and tidy rules, and the check of the client's public interface."""
+"""Formatter, linters, type checker and tidy rules, and the check of the libraries' public interfaces."""
 
 import os
 import re
@@ -58,7 +58,7 @@ def run_checks(
 
 
 def check_client_interface(report: Report, built: build.Build) -> None:
-    """Ties the recorded interface, which system tests compare with the releases, to the built module."""
+    """Ties the recorded interfaces, which system tests compare with the releases, to the built modules."""
     report.add([_result_of("client-interface", ["tools/client-interface", built.folder])])
 
 

@@ -131,8 +131,8 @@ class Run:
         if not suites and not system_tests and not self._selection.swift_sources:
             return self._check()
         # No suite depends on the generator's program, which must compile too.
-        programs = [*(build.PROGRAMS if system_tests else ()), "dmq-schema"]
-        targets = [*(target for suite in suites for target in suite.targets), *programs]
+        products = [*(build.PROGRAMS + build.LIBRARIES if system_tests else ()), "dmq-schema"]
+        targets = [*(target for suite in suites for target in suite.targets), *products]
 
         def check_and_install() -> None:
             self._check()
