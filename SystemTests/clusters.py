@@ -27,11 +27,13 @@ Name = int | str
 NODES = (1, 2, 3)
 # Several clusters run at the same time, so they are small unless a test needs more.
 SMALL_NODES = {
-    "dmq.lanes": "1",
     "offsets.topic.num.partitions": "4",
     "transaction.state.log.num.partitions": "4",
     "group.initial.rebalance.delay.ms": "0",
 }
+# Benchmarks keep this number of lanes. Tests have their own.
+ONE_LANE = {"dmq.lanes": 1}
+_DEFAULTS = {**SMALL_NODES, **ONE_LANE}
 WITHOUT_BALANCER = {"dmq.balancer.enable": "false"}
 # A single node needs no list of voters.
 ALONE = {"controller.quorum.voters": ""}
@@ -46,7 +48,7 @@ class Cluster:
         settings: Settings | None = None,
         voters: int = 3,
         *,
-        defaults: Settings = SMALL_NODES,
+        defaults: Settings = _DEFAULTS,
         listener: str = "PLAINTEXT",
         starts: bool = True,
     ) -> None:
@@ -56,7 +58,7 @@ class Cluster:
         self.addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, 6)}
         self.running: dict[Name, subprocess.Popen[bytes]] = {}
         self.founders = range(1, voters + 1)
-        self.settings = {**defaults, **(settings or {})}
+        self.settings = {**defaults, **system.lane_settings, **(settings or {})}
         self._logs: dict[Name, list[Path]] = {}
         if starts:
             self.start(*self.founders)
@@ -221,7 +223,7 @@ class Quorum(Cluster):
     """Three voters that the test launches itself. They share a port, and node N begins on 127.0.0.N."""
 
     def __init__(self, system: System) -> None:
-        super().__init__(system, defaults={"dmq.lanes": 1}, starts=False)
+        super().__init__(system, defaults=ONE_LANE, starts=False)
         self.port = free_port()
         self.move_to({node: f"127.0.0.{node}" for node in NODES})
 

@@ -10,6 +10,7 @@ import pytest
 
 from cloud_stores import open_cloud
 from harness import RELEASED, ROOT, System
+from lane_counts import lane_count
 from object_stores import KEY_ID, SECRET, MockStore
 from realms import Realm
 from scripts.ports import reserve
@@ -23,6 +24,8 @@ def pytest_addoption(parser):
     parser.addoption("--dmq", type=Path, default=ROOT / ".build/release/dmq", help="the program to test")
     parser.addoption("--kafka", type=Path, help="an unpacked release of Kafka, for the tests marked kafka")
     parser.addoption("--karapace", type=Path, help="a Python that has Karapace, for the test marked karapace")
+    parser.addoption("--earlier", type=Path, help="dmq of the last release, for the tests marked earlier")
+    parser.addoption("--lanes", type=int, help="the number of lanes for all tests that name none")
     parser.addoption("--forbid-skips", action="store_true", help="count a skipped test as failed")
 
 
@@ -87,7 +90,11 @@ def profiles(monkeypatch, tmp_path):
 
 @pytest.fixture
 def system(request, tmp_path):
-    system = System(request.config.option.dmq.absolute(), tmp_path)
+    if marker := request.node.get_closest_marker("lanes"):
+        (lanes,) = marker.args
+    else:
+        lanes = request.config.option.lanes or lane_count(f"{request.path.name}::{request.node.name}")
+    system = System(request.config.option.dmq.absolute(), tmp_path, lanes)
     yield system
     system.close()
     # A cluster hides the crash of one node from its clients.
@@ -135,6 +142,13 @@ def pytest_runtest_makereport(item):
     report = yield
     if report.skipped and item.config.option.forbid_skips:
         report.outcome, report.longrepr = "failed", str(report.longrepr)
-    if report.failed and report.when == "call" and "system" in item.funcargs:
-        report.sections += item.funcargs["system"].logs().items()
+    if report.failed and "system" in item.funcargs:
+        system = item.funcargs["system"]
+        if report.when == "call":
+            report.sections += system.logs().items()
+        for count in system.lane_settings.values():
+            note = f"dmq.lanes={count} on the nodes whose settings name no number"
+            # Unlike the sections of the report, this one is in the JUnit file, which tools/test prints.
+            if hasattr(report.longrepr, "addsection"):
+                report.longrepr.addsection("lanes", note)
     return report

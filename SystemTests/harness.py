@@ -97,9 +97,11 @@ class Broker:
 class System:
     """Starts the processes of one test. `close` ends them, and all processes that they have started."""
 
-    def __init__(self, dmq: Path, folder: Path) -> None:
+    def __init__(self, dmq: Path, folder: Path, lanes: int | None = None) -> None:
+        """`lanes` is for the brokers, also those of scripts, whose settings have no `dmq.lanes`."""
         self.dmq = dmq
         self.folder = folder
+        self.lane_settings = {"dmq.lanes": lanes} if lanes else {}
         self._processes: list[subprocess.Popen[bytes]] = []
         self._path_count = 0
 
@@ -120,7 +122,7 @@ class System:
         command: list[object] = [self.dmq, "server", "--data-dir", data or self.new_path("data")]
         if "listeners" not in settings:
             command += ["--listen", "127.0.0.1:0"]
-        for key, value in settings.items():
+        for key, value in {**self.lane_settings, **settings}.items():
             command += ["--set", f"{key}={value}"]
         return self._start(command, log or self.new_path("broker.log"))
 
@@ -143,7 +145,8 @@ class System:
         return Finished(process.returncode, output)
 
     def try_script(self, name: str, *arguments: object, seconds: float = PROGRAM_SECONDS) -> Finished:
-        return self.run(sys.executable, "-B", SCRIPTS / name, *arguments, seconds=seconds)
+        variables = [f"DMQ_LANES={count}" for count in self.lane_settings.values()]
+        return self.run("env", *variables, sys.executable, "-B", SCRIPTS / name, *arguments, seconds=seconds)
 
     def script(self, name: str, *arguments: object, seconds: float = PROGRAM_SECONDS) -> str:
         """Runs a script that must succeed, and returns its output."""

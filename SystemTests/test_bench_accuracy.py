@@ -7,7 +7,8 @@ from distant_links import DistantLink
 from scripts.ports import free_port
 from scripts.waiting import eventually
 
-pytestmark = [pytest.mark.release, pytest.mark.alone]
+# More lanes than cores would add delays of their own.
+pytestmark = [pytest.mark.release, pytest.mark.alone, pytest.mark.lanes(2)]
 
 # Each record is sent when it is due, whatever the round trip is.
 AT_ONCE = ["-X", "acks=1", "-X", "linger.ms=0", "-X", "max.in.flight.requests.per.connection=1000"]

@@ -24,5 +24,6 @@ def test_that_holds_for_any_node_at_the_default_settings(system, fault, back_end
 
 @pytest.mark.release
 @pytest.mark.seconds(130)
+@pytest.mark.lanes(None)
 def test_clients_that_saturate_the_machine_move_no_leader(system):
     system.scenario("chaos.py", "none", "--seconds", 120)

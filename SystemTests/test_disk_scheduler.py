@@ -8,7 +8,8 @@ import pytest
 from limited_volumes import limited_volume
 from scripts.waiting import wait_for
 
-pytestmark = pytest.mark.seconds(15)
+# Only partitions that share a lane use the journal.
+pytestmark = [pytest.mark.seconds(15), pytest.mark.lanes(2)]
 
 
 def metric(broker, name, label=""):

@@ -13,6 +13,9 @@ from clusters import ALONE, WITHOUT_BALANCER, Cluster
 from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
 from single_requests import ask
 
+# Only partitions that share a lane use the journal.
+pytestmark = pytest.mark.lanes(1)
+
 PARTITIONS = 8
 CHECKPOINTS = ("log.flush.offset.checkpoint.interval.ms", "replica.high.watermark.checkpoint.interval.ms")
 

@@ -18,7 +18,8 @@ from object_stores import BUCKET
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
-pytestmark = [pytest.mark.release, pytest.mark.seconds(60)]
+# Each lane has its own connections, which would multiply what is in flight on a link.
+pytestmark = [pytest.mark.release, pytest.mark.seconds(60), pytest.mark.lanes(1)]
 
 # More than a broker has threads for uploads.
 PARTITIONS = 12

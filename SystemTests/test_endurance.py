@@ -87,5 +87,6 @@ def test_leases_and_keys_are_linearizable_while_their_nodes_are_killed_and_pause
 
 
 @pytest.mark.seconds(20)
+@pytest.mark.lanes(2)
 def test_invalid_and_slow_requests_neither_stop_the_broker_nor_delay_other_clients(endure):
     endure("hostile.py", "--seconds", 10, "--idle", 300)

@@ -2,6 +2,9 @@
 
 import pytest
 
+# The commands run as they are printed.
+pytestmark = pytest.mark.lanes(None)
+
 
 @pytest.mark.seconds(10)
 def test_the_commands_of_the_reference_work(system):

@@ -65,6 +65,7 @@ class Workers:
 
 @pytest.mark.alone
 @pytest.mark.parametrize(("count", "partitions"), [(4, 12), (8, 3)])
+@pytest.mark.lanes(1)
 def test_a_burst_of_uneven_jobs_is_shared_and_each_runs_once(system, count, partitions):
     workers, lengths = Workers(system, count, partitions), random.Random(1)
     burst = {f"job{number}": lengths.choice([0.1, 0.1, 0.2, 0.4, 1.2]) for number in range(25 * count)}

@@ -41,6 +41,7 @@ def test_clients_continue_while_a_silent_fault_lasts_and_nothing_is_lost(system,
 
 @RELEASE
 @pytest.mark.seconds(70)
+@pytest.mark.lanes(None)
 def test_saturated_processors_move_no_leader(system):
     seconds = int(os.environ.get("DMQ_SATURATION_SECONDS", 60))
     arguments = ["--program", system.dmq, "--directory", system.new_path("nodes"), "--seconds", seconds]

@@ -11,6 +11,9 @@ from clusters import WITHOUT_BALANCER, Cluster
 from scripts.waiting import PATIENCE_SECONDS
 from single_requests import ask
 
+# The order of requests on two connections is known only if one lane reads both.
+pytestmark = pytest.mark.lanes(1)
+
 CONSUMER, FOLLOWER = -1, 2
 SILENCE = "dmq.broker.silence.timeout.ms"
 # The tagged field 10001, by which dmq's followers number their requests.

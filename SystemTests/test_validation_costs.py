@@ -15,6 +15,9 @@ from scripts import shared_imports
 from scripts.waiting import wait_for
 from single_requests import ask
 
+# The costly topic and the others must share a lane.
+pytestmark = pytest.mark.lanes(1)
+
 
 def post(cluster, path, body):
     status, answer = cluster.http(1, path, body)
