@@ -1,14 +1,22 @@
-"""Runs the programs of the Kafka release that `--kafka` names."""
+"""Runs Kafka's Java client, and the programs of the Kafka release that `--kafka` names."""
 
 from collections.abc import Mapping
+from functools import cache
 from pathlib import Path
-from subprocess import Popen
+from subprocess import Popen, check_output
 
-from harness import System
+from harness import ROOT, System
 from scripts.waiting import wait_for
 
 # The tests are too short for the optimizing compiler.
 JAVA_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m"]
+CLUSTER_ID = "c3RyZWFtcy1ncm91cHMtMQ"
+
+
+@cache
+def java_class_path() -> str:
+    """Installs Kafka's Java client, and compiles the scenarios for it."""
+    return check_output([ROOT / "tools/java-client"], text=True).strip()
 
 
 class KafkaInstallation:
@@ -27,11 +35,11 @@ class KafkaInstallation:
         return ["java", *JAVA_OPTIONS, *properties, "-cp", self._class_path, main_class, *arguments]
 
     def start_node(self, settings: Mapping[str, object]) -> Popen[bytes]:
-        """Starts the only node of a cluster, and formats its directory if that does not exist."""
+        """Starts a node, and formats its directory if that does not exist."""
         file = self.system.new_path("server.properties")
         file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         if not Path(str(settings["log.dirs"])).exists():
-            arguments = ["format", "--config", file, "--cluster-id", "c3RyZWFtcy1ncm91cHMtMQ"]
+            arguments = ["format", "--config", file, "--cluster-id", CLUSTER_ID]
             assert self.system.run(*self.command("kafka.tools.StorageTool", *arguments)).status == 0
         process, log = self.system.start("kafka", *self.command("kafka.Kafka", file))
 

@@ -1,11 +1,11 @@
 """Kafka's Java client, with the scenarios in SystemTests/java."""
 
-import subprocess
 
 import pytest
 
 from clusters import Cluster
-from harness import AUTHORIZER, ROOT, listener
+from harness import AUTHORIZER, listener
+from kafka_installation import java_class_path
 
 pytestmark = [pytest.mark.release, pytest.mark.seconds(30)]
 
@@ -21,14 +21,10 @@ LOGINS = {
 }
 
 
-@pytest.fixture(scope="session")
-def class_path():
-    return subprocess.check_output([ROOT / "tools/java-client"], text=True).strip()
-
-
 @pytest.fixture
-def java(system, class_path):
+def java(system):
     """Runs a scenario with these properties of its clients. Returns how it ended."""
+    class_path = java_class_path()
 
     def run(properties, *arguments):
         file = system.new_path("client.properties")

@@ -43,6 +43,7 @@ public final class Scenario {
                 case "groups" -> Groups.run(arguments[2]);
                 case "queues" -> Queues.run(arguments[2]);
                 case "steady" -> Steady.run(arguments[2], Path.of(arguments[3]));
+                case "numbered" -> Numbered.run(arguments[2], arguments[3], arguments[4], Path.of(arguments[5]));
                 case "admin" -> Administration.run();
                 case "exchange" -> Access.exchange();
                 case "permissions" -> Access.permissions();
