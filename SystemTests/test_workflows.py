@@ -43,7 +43,8 @@ def test_every_system_test_is_selected_by_a_workflow(system):
         return {line for line in finished.output.splitlines() if "::" in line}
 
     # No workflow can run the tests marked kafka or karapace: the scripts install neither program.
-    selected = collect("-m", "not release or kafka or karapace")
+    # The step `endurance` runs those marked earlier, through tools/test-upgrade.
+    selected = collect("-m", "not release or kafka or karapace or earlier")
     for step in steps_of_workflows():
         for markers in re.findall(r"tools/system-tests --forbid-skips -m '(.+)'$", STEPS[step], re.M):
             selected |= collect("-m", markers)
