@@ -1,6 +1,6 @@
 internal import Base
 
-/// Records that wait for a time of the wall clock. Each run of them takes 32 bytes.
+/// Records that wait for a time. Each run of them takes 32 bytes.
 struct DelayedRecords {
     private struct Entry {
         let offset: Int64

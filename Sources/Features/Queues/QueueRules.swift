@@ -16,9 +16,14 @@ public struct QueueRules: Equatable, Sendable {
     /// The pause after a failed attempt. Up to a fifth is added at random, so that records which have failed
     /// together do not all return together.
     func backoff(after deliveryCount: Int16, _ random: inout SeededGenerator) -> Int64 {
+        Int64.random(in: backoffs(after: deliveryCount), using: &random)
+    }
+
+    /// All pauses that `backoff(after:_:)` can return.
+    func backoffs(after deliveryCount: Int16) -> ClosedRange<Int64> {
         let pause = max(
             0, Backoff(first: backoff, longest: maximumBackoff).pause(after: Int(deliveryCount) - 1))
-        return pause.addingSaturated(Int64.random(in: 0...pause / 5, using: &random))
+        return pause...pause.addingSaturated(pause / 5)
     }
 
     /// After so many failed deliveries, records come in portions.
@@ -32,8 +37,8 @@ public struct QueueRules: Equatable, Sendable {
     }
 }
 
-/// The current time in milliseconds. Locks use the monotonic clock. Delays use the wall clock, because they
-/// outlive the leader.
+/// The current time in milliseconds. Locks and back-offs use the monotonic clock. The wall clock is for
+/// times of delivery, and for the stored ends of back-offs.
 public struct QueueMoment: Sendable {
     public var monotonic: Int64
     public var wallClock: Int64

@@ -56,7 +56,10 @@ public final class SharePartition {
     /// All records that are blocked, delayed, ready, locked or archiving.
     private var unfinished = OffsetSet()
     private var keys = KeyOrder()
+    /// Records before their first delivery, by the wall clock.
     private var delayed = DelayedRecords()
+    /// Records after a failed attempt, by the monotonic clock.
+    private var backingOff = DelayedRecords()
     /// With the number of deliveries so far.
     var ready = RunMap<Int16>()
     var locks = RecordLocks()
@@ -104,14 +107,20 @@ public final class SharePartition {
     public var startOffset: Int64 { min(unfinished.first?.offsets.lowerBound ?? .max, nextOffset) }
     public var readyCount: Int { ready.offsetCount }
     /// The entries that grow as the log is read ahead of deliveries. The caller limits them.
-    public var postponedCount: Int { delayed.runCount + keys.blockedCount + ready.runCount }
+    public var postponedCount: Int {
+        delayed.runCount + backingOff.runCount + keys.blockedCount + ready.runCount
+    }
     /// About the memory that those entries take, and the part of it that order per key takes.
     public var postponedByteCount: Int {
-        32 * (delayed.runCount + ready.runCount + suspects.runCount) + keys.byteCount
+        32 * (delayed.runCount + backingOff.runCount + ready.runCount + suspects.runCount) + keys.byteCount
     }
     public var keyByteCount: Int { keys.byteCount }
     /// When the last delayed record is due, on the wall clock.
-    public var latestDeliveryTime: Int64 { delayed.latestTime }
+    public func latestDeliveryTime(_ now: QueueMoment) -> Int64 {
+        if backingOff.runCount == 0 { return delayed.latestTime }
+        let wait = backingOff.latestTime.subtractingSaturated(now.monotonic)
+        return max(delayed.latestTime, now.wallClock.addingSaturated(wait))
+    }
     /// Whether forgetting this object would lose nothing.
     public var isAtRest: Bool { locks.recordCount == 0 && archiving.isEmpty && !hasChanges }
 
@@ -188,6 +197,7 @@ public final class SharePartition {
         logStartOffset = offset
         if offset <= startOffset { return }
         delayed.removeAll(before: offset)
+        backingOff.removeAll(before: offset)
         for part in settledAhead.gaps(in: min(nextOffset, offset)..<offset) { countExpired(part) }
         skip(to: offset)
         ready.remove(0..<offset)
@@ -207,9 +217,10 @@ public final class SharePartition {
 
     /// When `advanceTime` has work next, on the monotonic clock; `Int64.max` for never.
     public func nextDeadline(_ now: QueueMoment) -> Int64 {
-        if delayed.runCount == 0 { return locks.earliestDeadline }
+        let deadline = min(locks.earliestDeadline, backingOff.earliestTime)
+        if delayed.runCount == 0 { return deadline }
         let wait = delayed.earliestTime.subtractingSaturated(now.wallClock)
-        return min(locks.earliestDeadline, now.monotonic.addingSaturated(wait))
+        return min(deadline, now.monotonic.addingSaturated(wait))
     }
 
     /// Ends the locks and delays whose time is over.
@@ -217,24 +228,29 @@ public final class SharePartition {
         for run in locks.removeExpired(now.monotonic) {
             retry(run.offsets, deliveryCount: run.value.deliveryCount, backsOff: true, Self.expiry, now)
         }
-        for due in delayed.takeDue(now.wallClock, limit: Self.stepLimit) {
-            ready.set(due.offsets, to: due.deliveryCount)
-        }
+        var due = backingOff.takeDue(now.monotonic, limit: Self.stepLimit)
+        due += delayed.takeDue(now.wallClock, limit: Self.stepLimit - due.count)
+        for run in due { ready.set(run.offsets, to: run.deliveryCount) }
     }
 
     // MARK: Transitions
 
-    /// Makes records ready at `time`, unless the log has deleted them.
+    /// Makes records ready at `time` of the wall clock, unless the log has deleted them.
     func schedule(_ offsets: Range<Int64>, deliveryCount: Int16, at time: Int64, _ now: QueueMoment) {
         if offsets.lowerBound < logStartOffset {
             countExpired(offsets.clamped(to: 0..<logStartOffset))
             finish(offsets.clamped(to: 0..<logStartOffset), as: .archived, deliveryCount: deliveryCount)
         }
         let kept = offsets.clamped(to: logStartOffset..<Int64.max)
-        if time > now.wallClock {
+        if time <= now.wallClock {
+            ready.set(kept, to: deliveryCount)
+        } else if deliveryCount == 0 {
             delayed.add(kept, deliveryCount: deliveryCount, at: time)
         } else {
-            ready.set(kept, to: deliveryCount)
+            // The stored end of a back-off may come from a clock that was ahead.
+            let wait = min(
+                time.subtractingSaturated(now.wallClock), rules.backoffs(after: deliveryCount).upperBound)
+            backingOff.add(kept, deliveryCount: deliveryCount, at: now.monotonic.addingSaturated(wait))
         }
     }
 

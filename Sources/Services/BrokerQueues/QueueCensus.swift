@@ -50,7 +50,8 @@ struct QueueCensus {
         let settings = queue.core.topicSettings(topic)
         guard settings[TopicSettings.cleanupPolicy].contains(.delete) else { return nil }
         let (age, size) = (TopicSettings.retentionMilliseconds, TopicSettings.retentionBytes)
-        let delay = (queue.state?.latestDeliveryTime ?? 0).subtractingSaturated(queue.now.wallClock)
+        let delay = (queue.state?.latestDeliveryTime(queue.now) ?? 0).subtractingSaturated(
+            queue.now.wallClock)
         let longest = max(figures.oldestAgeMilliseconds, delay, queue.settings.delayMilliseconds)
         if settings[age] >= 0, Double(longest) > Self.warningShare * Double(settings[age]) { return age.name }
         let local = log.leader.log

@@ -131,6 +131,34 @@ private final class Queue {
         #expect(queue.state.suspects.isEmpty)
     }
 
+    @Test("setting the clock does not change a back-off", arguments: [-5, 5])
+    func changedClock(hours: Int64) throws {
+        let queue = Queue(records: 1) { $0.backoff = 100 }
+        queue.take()
+        try queue.say(.release, 0..<1)
+        queue.now.wallClock += hours * 3_600_000
+        #expect((100...120).contains(queue.state.nextDeadline(queue.now)))
+        queue.wait(99)
+        #expect(queue.take() == [])
+        queue.wait(21)
+        #expect(queue.take() == [0..<1])
+    }
+
+    @Test("a new leader whose clock is behind waits for one back-off at most")
+    func leaderBehind() throws {
+        let queue = Queue(records: 1) { $0.backoff = 100 }
+        queue.now.wallClock += 3_600_000
+        queue.take()
+        try queue.say(.release, 0..<1)
+        queue.store()
+        queue.now.wallClock -= 3_600_000
+        queue.failOver()
+        queue.state.admit(0..<1, queue.now)
+        #expect(queue.take() == [])
+        queue.wait(120)
+        #expect(queue.take() == [0..<1])
+    }
+
     @Test("a back-off grows to its maximum, holds no lock, and outlasts the leader")
     func backoff() throws {
         let queue = Queue(records: 1) { ($0.backoff, $0.maximumBackoff) = (100, 300) }
