@@ -64,11 +64,13 @@ struct AssignorTests {
         #expect(["a", "b"].allSatisfy { after[$0]!.isSubset(of: assigned[$0]!) })
     }
 
-    @Test("of two members with the same partition, the one of the later generation keeps it")
-    func claims() {
+    @Test(
+        "of two members with the same partition, the one of the later generation keeps it",
+        arguments: [(Int32(4), Int32(5)), (Int32.max, Int32(1))])
+    func claims(earlier: Int32, later: Int32) {
         var (old, new) = (member("a", "x"), member("b", "x"))
-        (old.owned, old.generation) = (places("x0", "x1"), 4)
-        (new.owned, new.generation) = (places("x0"), 5)
+        (old.owned, old.generation) = (places("x0", "x1"), earlier)
+        (new.owned, new.generation) = (places("x0"), later)
         #expect(StickyAssignor.assign([old, new], ["x": 2]) == ["a": places("x1"), "b": places("x0")])
     }
 

@@ -36,12 +36,12 @@ final class LinkTimeOutTests {
 
     /// Answers ApiVersions twice, as an old broker does.
     private func open(stepMilliseconds: Int64 = 0) throws {
-        for (number, code) in [ErrorCode.unsupportedVersion, .none].enumerated() {
-            try #require(try peer.frames(1, server).count == 1)
+        for code in [ErrorCode.unsupportedVersion, .none] {
+            let correlationID = try #require(try peer.frames(1, server).first)[4..<8]
             server.advance(milliseconds: stepMilliseconds)
             if link.isPausing { return }
             // Version 0, with one API: Fetch in version 4.
-            let header: [UInt8] = [0, 0, 0, UInt8(number), 0, UInt8(code.rawValue)]
+            let header: [UInt8] = correlationID + [0, UInt8(code.rawValue)]
             try deliver(TestClient.frame(header + [0, 0, 0, 1, 0, 1, 0, 4, 0, 4]))
         }
     }

@@ -6,7 +6,8 @@ internal import SystemIO
 /// process, one request after the other. The lanes never wait for it.
 final class NodeConnection {
     private let socket: Socket
-    private var nextCorrelationID: Int32 = 0
+    /// The ID of the last request.
+    private var correlationID = SerialNumber.nearWrap
     private var writer = MessageWriter(capacity: 1024)
     /// No more can be asked here.
     private(set) var hasFailed = false
@@ -74,7 +75,7 @@ final class NodeConnection {
         do throws(ProtocolError) {
             let header = try ResponseHeader(
                 parsing: frame.bytes, apiKey: Request.apiKey, version: version)
-            invariant(header.correlationID == nextCorrelationID - 1, "an answer to another request")
+            invariant(header.correlationID == correlationID, "an answer to another request")
             let response = try Request.Response(
                 decoding: frame.bytes, version: version, from: header.bodyPosition)
             return (response, frame)
@@ -92,15 +93,15 @@ final class NodeConnection {
 
     private func send<Request: RequestMessage>(_ request: Request, version: Int16) throws(RequestRefusal) {
         lastKey = Request.apiKey
+        correlationID = SerialNumber.next(after: correlationID)
         writer.removeAll()
         do throws(ProtocolError) {
             try writer.writeRequest(
-                request, version: version, correlationID: nextCorrelationID, clientID: Self.clientID)
+                request, version: version, correlationID: correlationID, clientID: Self.clientID)
         } catch {
             throw .badRequest(
                 "The request does not fit Kafka's protocol: \(error).", hint: "Use shorter names and values.")
         }
-        nextCorrelationID += 1
         do throws(IOError) {
             try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
         } catch {

@@ -47,7 +47,7 @@ final class ReplicaFetcher {
 
         mutating func advance(_ answeredID: Int32) {
             id = answeredID
-            epoch = answeredID == 0 ? 0 : epoch == Int32.max ? 1 : epoch + 1
+            epoch = answeredID == 0 ? 0 : SerialNumber.next(after: epoch)
         }
     }
 

@@ -102,6 +102,6 @@ public struct SourceSession: Sendable {
     /// Advances the session after a response without an error.
     public mutating func noteResponse(sessionID: Int32) {
         id = sessionID
-        if sessionID == 0 { epoch = 0 } else { epoch = epoch == .max ? 1 : epoch + 1 }
+        epoch = sessionID == 0 ? 0 : SerialNumber.next(after: epoch)
     }
 }

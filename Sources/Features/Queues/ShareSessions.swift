@@ -92,7 +92,7 @@ public struct ShareSessions: Sendable {
             }
             guard epoch == known.nextEpoch else { throw QueueRefusal(.invalidShareSessionEpoch) }
             session = known
-            session.nextEpoch = epoch == .max ? 1 : epoch + 1
+            session.nextEpoch = SerialNumber.next(after: epoch)
         }
         // Most requests name only a few partitions that they acknowledge, which the session has already.
         if !forgetting.isEmpty || adding.count > 16 || !adding.allSatisfy(session.partitions.contains) {

@@ -33,7 +33,7 @@ public final class NodeLink: RPCChannelDelegate {
     private var connectFailure: ConnectFailure?
     private var waiting = Backlog<Exchange>()
     private(set) var inFlight: [Exchange] = []
-    private var nextCorrelationID: Int32 = 0
+    private var nextCorrelationID = SerialNumber.nearWrap
     /// As the last connection has found them.
     public private(set) var versions = PeerVersions()
     public private(set) var identity: NodeIdentity?
@@ -184,7 +184,7 @@ public final class NodeLink: RPCChannelDelegate {
         guard let channel else { return }
         exchange.version = version
         exchange.correlationID = nextCorrelationID
-        nextCorrelationID = nextCorrelationID == .max ? 0 : nextCorrelationID + 1
+        nextCorrelationID = SerialNumber.next(after: nextCorrelationID)
         writer.removeAll()
         do {
             try exchange.encode(into: &writer, clientID: configuration.clientID)

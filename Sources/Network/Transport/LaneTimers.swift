@@ -3,7 +3,7 @@ internal import Base
 /// Identifies a timer of one lane. IDs are never reused.
 public struct TimerID: Hashable, Sendable {
     let index: Int32
-    let generation: UInt32
+    let generation: UInt64
 }
 
 /// The target of a timer. Called on the timer's lane when its deadline has passed.
@@ -23,7 +23,8 @@ extension TimerHandler {
 struct LaneTimers {
     private struct Entry {
         var tag: UInt64 = 0
-        var generation: UInt32 = 0
+        /// Has 64 bits, because a busy lane would use up 32 in a day and then cancel the wrong timer.
+        var generation: UInt64 = 0
         /// The timer's place in `queue`; -1 if the entry is unused.
         var place: Int32 = -1
         var handler: (any TimerHandler)?
@@ -77,7 +78,7 @@ struct LaneTimers {
     private mutating func releaseEntry(_ index: Int) {
         entries[index].place = -1
         entries[index].handler = nil
-        entries[index].generation &+= 1
+        entries[index].generation += 1
         free.append(Int32(index))
     }
 

@@ -63,7 +63,7 @@ struct FetchSession {
     mutating func answered(sessionID: Int32) {
         if sessionID == 0 { return reset() }
         id = sessionID
-        epoch = epoch == .max ? 1 : epoch + 1
+        epoch = SerialNumber.next(after: epoch)
     }
 
     /// Starts a new session with the next request, after an error or a missing response.

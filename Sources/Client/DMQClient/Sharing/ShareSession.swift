@@ -133,7 +133,7 @@ final class ShareSession {
         sentAt = core.lane.now
         let finish = { [self] (result: Result<Answer<Request.Response>, ClientError>) -> Void in
             do throws(ClientError) {
-                epoch = epoch == .max ? 1 : epoch + 1
+                epoch = SerialNumber.next(after: epoch)
                 try handle(try result.get())
             } catch {
                 abandon(error)

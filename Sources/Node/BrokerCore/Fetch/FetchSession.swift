@@ -65,7 +65,7 @@ final class FetchSession {
     }
 
     /// The epoch after one: 1 follows the largest, as 0 begins a session.
-    static func next(_ epoch: Int32) -> Int32 { epoch == Int32.max ? 1 : epoch + 1 }
+    static func next(_ epoch: Int32) -> Int32 { SerialNumber.next(after: epoch) }
 
     // MARK: What a request changes
 

@@ -28,7 +28,8 @@ final class StreamConnection {
         self.key = key
         self.core = core
         self.ended = ended
-        nextStreamID = ReplicaStreamRequest.soleStreamID + (key.use == .sharedReplicaStreams ? 1 : 0)
+        nextStreamID =
+            key.use == .sharedReplicaStreams ? SerialNumber.nearWrap : ReplicaStreamRequest.soleStreamID
     }
 
     private var timeoutMilliseconds: Int64 { core.replicas.settings.streamTimeout.wholeMilliseconds }
@@ -39,10 +40,10 @@ final class StreamConnection {
         invariant(ended != nil, "a stream opens on a closed connection to node \(key.leader)")
         invariant(route.connection == nil, "a stream to node \(key.leader) gets a second connection")
         var request = request
-        // IDs are not used again, because messages of a closed stream may still arrive.
+        // An ID returns only after a whole cycle, because messages of a closed stream may still arrive.
         (route.connection, route.streamID, request.streamID) = (self, nextStreamID, nextStreamID)
         routes[nextStreamID] = route
-        nextStreamID &+= 1
+        repeat { nextStreamID = SerialNumber.next(after: nextStreamID) } while routes[nextStreamID] != nil
         core.peers.ask(request, of: peer.id, at: peer.address, key.use, milliseconds: timeoutMilliseconds) {
             [self] result in
             if case .failure(.disconnected) = result { return close(isLost: isOpen) }

@@ -1,3 +1,4 @@
+internal import Base
 import KafkaProtocol
 import SystemIO
 
@@ -5,8 +6,8 @@ import SystemIO
 /// order, and so do the answers come.
 final class BlockingConnection {
     private let socket: Socket
-    private var nextCorrelationID: Int32 = 0
-    private var nextAnswerID: Int32 = 0
+    private var nextCorrelationID = SerialNumber.nearWrap
+    private var nextAnswerID = SerialNumber.nearWrap
     private var writer = MessageWriter(capacity: 1024)
     /// What has come and is not read yet.
     private var buffer = IOBuffer(byteCount: 64 << 10)
@@ -23,7 +24,7 @@ final class BlockingConnection {
         writer.removeAll()
         try writer.writeRequest(
             request, version: version, correlationID: nextCorrelationID, clientID: clientID)
-        nextCorrelationID += 1
+        nextCorrelationID = SerialNumber.next(after: nextCorrelationID)
         try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
     }
 
@@ -40,7 +41,7 @@ final class BlockingConnection {
         guard header.correlationID == nextAnswerID else {
             throw BenchmarkError.broker("an answer to request \(header.correlationID) before its turn")
         }
-        nextAnswerID += 1
+        nextAnswerID = SerialNumber.next(after: nextAnswerID)
         let response = try Request.Response(decoding: frame, version: version, from: header.bodyPosition)
         unread = (from + length)..<unread.upperBound
         return response

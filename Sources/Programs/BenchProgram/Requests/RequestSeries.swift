@@ -1,3 +1,4 @@
+internal import Base
 import KafkaProtocol
 import RecordFormat
 import SystemIO
@@ -63,7 +64,7 @@ final class RequestSeries {
         let changed = session.epoch == 0 ? batches.indices : followed..<(followed + 1)
         var request = request(for: changed, waitMilliseconds: 30_000)
         (request.sessionID, request.sessionEpoch) = session
-        session.epoch += 1
+        session.epoch = SerialNumber.next(after: session.epoch)
         try follow(with: request)
     }
 

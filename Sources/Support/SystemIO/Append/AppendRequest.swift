@@ -31,8 +31,8 @@ struct AppendRequest {
     /// Room for the kernel's vectors where the queue asked for it; the place keeps it.
     var vectors: UnsafeMutableBufferPointer<iovec>?
     /// Counts the requests that have had this place, so that a late completion is not taken for a newer
-    /// one's.
-    var generation: UInt32 = 0
+    /// one's. It begins shortly before its wrap, so that every run crosses it.
+    var generation = AppendRequestPool.generationMask - 1
 
     /// Notes that the kernel has taken the next `byteCount` bytes.
     mutating func advance(by byteCount: Int) {

@@ -339,7 +339,8 @@ private struct ChannelPlace {
 
 /// How things stand with a channel. Apart from what it holds, so that a look at it counts no references.
 private struct ChannelState {
-    var generation: UInt32 = 0
+    /// Begins shortly before its wrap, so that every run crosses it.
+    var generation = UInt32.max - 1
     var descriptor: Int32 = -1
     var isReadable = false
     /// The channel has a TLS session.

@@ -37,7 +37,8 @@ struct StickyAssignor {
             where member.topics.contains(partition.topic) && partition.partition >= 0
                 && Int(partition.partition) < counts[partition.topic] ?? 0
             {
-                if let other = claims[partition], other.generation >= member.generation {
+                if let other = claims[partition], !SerialNumber.precedes(other.generation, member.generation)
+                {
                     if other.generation == member.generation { claims[partition]?.member = nil }
                 } else {
                     claims[partition] = (index, member.generation)
