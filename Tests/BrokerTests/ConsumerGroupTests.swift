@@ -37,6 +37,42 @@ struct ConsumerGroupTests {
         #expect(answer.topics[0].errorCode == .none)
     }
 
+    @Test("After a restart, the retention of offsets still counts from when the group became empty")
+    func retention() throws {
+        let directory = try TemporaryDirectory()
+        let settings = [(key: "offsets.topic.num.partitions", value: "1")]
+        var node = try TestNode(settings, in: directory)
+        var client = try node.client()
+        try create(client, "events", 1)
+        #expect(
+            try ask(client, enter("a")).errorCode == .none && ask(client, beat("a", -1)).errorCode == .none)
+        // Version 1 says when the commit was. The second group has never had members.
+        for group in ["group", "other"] {
+            let old = OffsetCommitRequest(
+                groupID: group,
+                topics: [
+                    .init(name: "events", partitions: [.init(committedOffset: Offset(7), commitTimestamp: 1)])
+                ])
+            #expect(
+                try client.ask(old, version: 1).topics.first?.partitions.first?.errorCode == ErrorCode.none)
+        }
+        node.stop()
+        node = try TestNode(settings, in: directory)
+        client = try node.client()
+        #expect(try ask(client, beat("a", 2)).errorCode == .unknownMemberID)
+        func offset(of group: String) throws -> Offset? {
+            let request = OffsetFetchRequest(groups: [
+                .init(groupID: group, topics: [.init(name: "events", partitionIndexes: [0])])
+            ])
+            return try client.ask(request, version: 8).groups.first?.topics.first?.partitions.first?
+                .committedOffset
+        }
+        // Groups are checked in the order of their IDs.
+        while try offset(of: "other") == Offset(7) { node.advance(milliseconds: 60_000) }
+        #expect(try offset(of: "group") == Offset(7))
+        node.stop()
+    }
+
     @Test("Members get partitions, commit under their epochs, and outlive a restart", arguments: [1, 3])
     func life(lanes: Int) throws {
         let directory = try TemporaryDirectory()

@@ -353,6 +353,36 @@ struct TransactionTests {
         node.stop()
     }
 
+    @Test("Records with the epoch 32767 open no transaction, even without verification")
+    func highestEpoch() throws {
+        let node = try TestNode(
+            lanes: 2, [(key: "transaction.partition.verification.enable", value: "false")])
+        let client = try node.client()
+        try makeTopics(client)
+        let producer = try Producer(node, version: 0)
+        producer.epoch = ProducerEpoch(.max)
+        #expect(try producer.produce(0, "hanging") == .invalidProducerEpoch)
+        // An idempotent producer counts its epochs itself, up to this one.
+        let plain = TestBatches.batch(producerID: 4711, producerEpoch: .max, sequence: 0)
+        #expect(try client.produce("events", plain).errorCode == .none)
+        #expect(try committed(client, 0) == ["value"])
+        node.stop()
+    }
+
+    @Test("The log names the limit that refuses a time-out of an hour, but not for each attempt")
+    func longTimeout() throws {
+        let node = try TestNode(lanes: 1)
+        let client = try node.client()
+        _ = try Producer(node, version: 0)
+        let request = InitProducerIDRequest(transactionalID: "t", transactionTimeoutMilliseconds: 3_600_000)
+        for _ in 0..<200 {
+            #expect(try client.ask(request, version: 4).errorCode == .invalidTransactionTimeout)
+        }
+        node.stop()
+        let lines = node.sink.lines(containing: "transaction.max.timeout.ms, which is 900000")
+        #expect((1..<100).contains(lines.count) && lines.allSatisfy { $0.contains("3600000") })
+    }
+
     @Test("A transaction that takes too long is aborted")
     func timeout() throws {
         let node = try TestNode(lanes: 2, Self.withoutMarkerWait)

@@ -38,14 +38,18 @@ final class ConsumerSimulation: VirtualTimeSimulation {
     private(set) var refusedStrayCount = 0
     private var wasConsumerGroup: [String: Bool] = [:]
 
-    init(seed: UInt64, clients count: Int = 10, isMixed: Bool) {
+    init(seed: UInt64, clients count: Int = 10, isMixed: Bool) throws {
         time = VirtualTime(seed: seed)
         settings.initialRebalanceDelay = 500
         if seed % 3 == 0 { settings.consumerAssignors = [.range, .uniform] }
         // As in a group of a thousand or two.
         if seed % 2 == 0 { settings.promptConsumerCount = -1_000 - Int(seed * 700 % 3_000) }
-        runtime = CoordinatorRuntime(machine: GroupMachine(settings, environment: topics), log: log)
-        runtime.activate(endOffset: .zero, now)
+        // One group is so old that its epochs wrap during the run.
+        let old = Int32.max - Int32(seed * 7 % 20)
+        try log.plant(GroupRecord.consumer(.group("group-0", .init(epoch: old))), time.now)
+        try log.plant(GroupRecord.consumer(.targetEpoch("group-0", .init(assignmentEpoch: old))), time.now)
+        runtime = CoordinatorRuntime(machine: try GroupMachine.replaying(log, settings, topics), log: log)
+        runtime.activate(endOffset: log.endOffset, now)
         for number in 0..<count {
             let group = "group-\(number % 2)"
             let isClassic = isMixed && number % 4 < 2
@@ -327,10 +331,12 @@ final class ConsumerSimulation: VirtualTimeSimulation {
 
 extension ConsumerGroup {
     func fault() -> String? {
-        if targetEpoch > epoch { return "the target is ahead of its group" }
+        if SerialNumber.precedes(epoch, targetEpoch) { return "the target is ahead of its group" }
         var held = PartitionSet()
         for member in members.values {
-            if member.epoch > targetEpoch { return "\(member.id) is ahead of its target" }
+            if SerialNumber.precedes(targetEpoch, member.epoch) {
+                return "\(member.id) is ahead of its target"
+            }
             if held.intersects(member.held) { return "two members hold a partition" }
             held.formUnion(member.held)
             for (topic, partitions) in member.held.topics {

@@ -1,3 +1,4 @@
+import Base
 import KafkaProtocol
 import RecordFormat
 import Testing
@@ -41,7 +42,9 @@ struct GroupHistory {
             case .offset(let key, let committed?):
                 places[Commit(key: key, offset: committed.offset.rawValue), default: []].append(place)
             case .classicGroup(let id, let value?):
-                #expect(value.generation >= lastGenerations[id] ?? 0, "generations of \(id) go back")
+                #expect(
+                    !SerialNumber.precedes(value.generation, lastGenerations[id] ?? 0),
+                    "generations of \(id) go back")
                 lastGenerations[id] = value.generation
                 recordGenerations[place] = (id, value.generation)
             default: break

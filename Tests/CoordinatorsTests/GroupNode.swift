@@ -9,6 +9,7 @@ final class MemoryLog: CoordinatorLog {
     private(set) var records: [CoordinatorRecordBytes] = []
     /// In which kind of batch each of them stands.
     private(set) var kinds: [CoordinatorBatchKind] = []
+    private(set) var timestamps: [Timestamp] = []
     private(set) var committedCount = 0
     /// What the next appends are told; nil: they are taken.
     var refusal: CoordinatorLogError?
@@ -23,6 +24,7 @@ final class MemoryLog: CoordinatorLog {
         if let refusal { throw refusal }
         records += batch
         kinds += Array(repeating: kind, count: batch.count)
+        timestamps += Array(repeating: timestamp, count: batch.count)
         return endOffset
     }
 
@@ -32,7 +34,25 @@ final class MemoryLog: CoordinatorLog {
     func truncate(to count: Int) {
         precondition(count >= committedCount)
         kinds.removeLast(kinds.count - count)
+        timestamps.removeLast(timestamps.count - count)
         records.removeLast(records.count - count)
+    }
+
+    /// Keeps only the latest record of each key, and no tombstones. For a committed log without transactions,
+    /// before a new coordinator reads it.
+    func compact() {
+        var keys: Set<[UInt8]> = []
+        let latest = records.indices.reversed().filter { keys.insert(records[$0].key).inserted }
+        let kept: [Int] = latest.reversed().filter { records[$0].value != nil }
+        (kinds, timestamps) = (kept.map { kinds[$0] }, kept.map { timestamps[$0] })
+        records = kept.map { records[$0] }
+        commit()
+    }
+
+    /// Stores a record that an earlier coordinator has written.
+    func plant(_ record: some CoordinatorRecord, _ now: CoordinatorMoment) throws {
+        _ = try append([record.encoded()], .plain, at: Timestamp(now.wallClockMilliseconds))
+        commit()
     }
 
     func decoded() throws -> [GroupRecord] {
@@ -51,7 +71,7 @@ extension GroupMachine {
         _ log: MemoryLog, _ settings: GroupSettings, _ environment: (any GroupEnvironment)? = nil
     ) throws -> GroupMachine {
         let machine = GroupMachine(settings, environment: environment)
-        for (record, kind) in zip(log.records, log.kinds) {
+        for (record, (kind, timestamp)) in zip(log.records, zip(log.kinds, log.timestamps)) {
             var producer: CoordinatorProducer?
             switch kind {
             case .plain: break
@@ -61,9 +81,10 @@ extension GroupMachine {
                 continue
             }
             if let value = record.value {
-                try machine.replay(key: record.key.span.bytes, value: value.span.bytes, by: producer)
+                try machine.replay(
+                    key: record.key.span.bytes, value: value.span.bytes, by: producer, at: timestamp)
             } else {
-                try machine.replay(key: record.key.span.bytes, value: nil, by: producer)
+                try machine.replay(key: record.key.span.bytes, value: nil, by: producer, at: timestamp)
             }
         }
         return machine

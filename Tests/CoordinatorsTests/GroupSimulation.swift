@@ -32,13 +32,18 @@ final class GroupSimulation: VirtualTimeSimulation {
     private(set) var crashCount = 0
     private(set) var rebalanceCount = 0
 
-    init(seed: UInt64, groups: Int = 2, membersPerGroup: Int = 5) {
+    init(seed: UInt64, groups: Int = 2, membersPerGroup: Int = 5) throws {
         time = VirtualTime(seed: seed)
         var settings = GroupSettings()
         settings.initialRebalanceDelay = Int64(time.random.next() % 2) * 3_000
         self.settings = settings
-        runtime = CoordinatorRuntime(machine: GroupMachine(settings), log: log)
-        runtime.activate(endOffset: .zero, now)
+        // One group is so old that its generations wrap during the run.
+        let old = GroupMetadataValue(
+            protocolType: "consumer", generation: Int32.max - Int32(seed % 5), protocol: nil, leader: nil)
+        try log.plant(GroupRecord.classicGroup("group-0", old), time.now)
+        checker.appended(log, from: 0)
+        runtime = CoordinatorRuntime(machine: try GroupMachine.replaying(log, settings), log: log)
+        runtime.activate(endOffset: log.endOffset, now)
         for number in 0..<(groups * membersPerGroup) {
             let isStatic = number % 3 == 0
             members.append(
@@ -273,7 +278,7 @@ final class GroupSimulation: VirtualTimeSimulation {
             }
             guard group.state == .stable || group.state == .empty, group.isRecorded else { continue }
             let other = try #require(replayed.groups[id])
-            #expect(other.generation <= group.generation)
+            #expect(!SerialNumber.precedes(group.generation, other.generation))
             if group.state == .stable {
                 #expect(other.state == .stable && other.generation == group.generation)
                 #expect(other.staticMembers == group.staticMembers)

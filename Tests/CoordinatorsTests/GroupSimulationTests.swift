@@ -9,7 +9,7 @@ import Testing
         "groups lose nothing, and come to rest, whatever becomes of clients, network and coordinator",
         arguments: Seeds.range(debug: 2, release: 6, cost: 10))
     func random(seed: UInt64) throws {
-        let simulation = GroupSimulation(seed: seed)
+        let simulation = try GroupSimulation(seed: seed)
         try simulation.run(until: 400_000)
         try simulation.settle()
         // Not every seed meets every kind of event. The default seeds must.
@@ -23,7 +23,7 @@ import Testing
     func replayable() throws {
         // All at a time, so that their tables lie at different places: the order of a dictionary's keys is
         // made of that.
-        let simulations = (0..<3).map { _ in GroupSimulation(seed: 99) }
+        let simulations = try (0..<3).map { _ in try GroupSimulation(seed: 99) }
         for simulation in simulations { try simulation.run(until: 120_000) }
         for simulation in simulations.dropFirst() {
             #expect(simulation.eventCount == simulations[0].eventCount)

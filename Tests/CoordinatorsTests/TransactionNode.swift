@@ -110,6 +110,8 @@ final class TransactionNode {
         time.monotonicMilliseconds = moment
     }
 
+    func setClock(by milliseconds: Int64) { time.wallClockMilliseconds += milliseconds }
+
     /// The process dies, and another one reads the log.
     func crash() throws {
         runtime.end(.notCoordinator)

@@ -51,13 +51,21 @@ final class TransactionSimulation: VirtualTimeSimulation {
     /// By transaction, the partitions that have taken records of it.
     private var writtenBy: [String: Set<TopicPartition>] = [:]
 
-    init(seed: UInt64, version: Int16, isVerified: Bool = true) {
+    init(seed: UInt64, version: Int16, isVerified: Bool = true) throws {
         self.isVerified = isVerified
         time = VirtualTime(seed: seed)
         var settings = TransactionSettings()
         settings.timeoutCheck = 2_000
         self.settings = settings
-        runtime = CoordinatorRuntime(machine: TransactionMachine(settings), log: log)
+        // Two of the IDs are so old that their epochs run out during the run.
+        for number in 0..<2 {
+            var old = Transaction(
+                "id-\(number)", producerID: ProducerID(Int64(1_000_000 + number)), timeoutMilliseconds: 1,
+                time.now)
+            old.producerEpoch = ProducerEpoch(.max - 2 - Int16(time.random.next() % (number == 0 ? 3 : 12)))
+            try log.plant(TransactionRecord.state(old), time.now)
+        }
+        runtime = CoordinatorRuntime(machine: try .replaying(log, settings), log: log)
         for number in 0..<4 {
             let partition = TopicPartition(topic: "events", partition: Int32(number))
             partitions[partition] = SimulatedPartition()

@@ -48,13 +48,13 @@ import Testing
             .prepareCommit:
                 "ct ct ct pf | ct pf pf im ct pf | ct ct ct is pf im | ok>completeCommit ok",
             .prepareAbort:
-                "ct ct ct pf | ct pf pf im ct pf | ct ct is ct pf im | ok>completeAbort ok",
+                "ct ct ct pf | ct pf pf im ct pf | ct ct pf ct pf im | ok>completeAbort ok",
             .completeCommit:
                 "ok>empty ok>empty ok>empty pf | ok>ongoing pf pf im ta pf"
                 + " | is ok>completeAbort ok is pf im | ok ok",
             .completeAbort:
                 "ok>empty ok>empty ok>empty pf | ok>ongoing pf pf im ta pf"
-                + " | is ok is ok pf im | ok ok",
+                + " | is ok pf ok pf im | ok ok",
         ],
     ]
 

@@ -1,3 +1,4 @@
+import Base
 import KafkaProtocol
 import RecordFormat
 import Testing
@@ -98,11 +99,62 @@ import Testing
         node.advance(milliseconds: 11_000)
         #expect(node.transaction()?.state == .prepareAbort)
         #expect(node.orders.map(\.isCommit) == [false] && node.orders[0].producer == producer.counted(1))
-        #expect(node.end(true, producer, version: version).code != ErrorCode.none)
+        #expect(node.end(true, producer, version: version).code == .producerFenced)
         node.mark()
         #expect(node.add([0], producer, version: version).code == .producerFenced)
-        let committed = node.end(true, producer, version: version)
-        #expect(committed.code == (version == 2 ? .invalidTxnState : .producerFenced))
+        #expect(node.end(true, producer, version: version).code == .producerFenced)
+    }
+
+    @Test("setting the clock changes neither the time-out nor the age of a transaction", arguments: [-5, 5])
+    func changedClock(hours: Int64) throws {
+        let node = try TransactionNode()
+        let producer = try node.producer(timeout: 60_000)
+        node.add([0], producer)
+        node.setClock(by: hours * 3_600_000)
+        node.advance(milliseconds: 59_000)
+        node.add([1], producer)
+        #expect(node.transaction()?.state == .ongoing)
+        var filter = TransactionFilter()
+        for (milliseconds, count) in [(Int64(58_999), 1), (59_000, 0)] {
+            filter.durationMilliseconds = milliseconds
+            #expect(node.ask(.list(filter)).listed?.states().count == count)
+        }
+        node.advance(milliseconds: 1_000)
+        #expect(node.transaction()?.state == .prepareAbort)
+    }
+
+    @Test(
+        "a new coordinator waits for the rest of a time-out, and for no more than all of it",
+        arguments: [(0, 20_000), (-5, 60_000)])
+    func restartedTimeout(hours: Int64, rest: Int64) throws {
+        let node = try TransactionNode()
+        node.add([0], try node.producer(timeout: 60_000))
+        node.advance(milliseconds: 40_000)
+        node.setClock(by: hours * 3_600_000)
+        try node.crash()
+        node.advance(milliseconds: rest - 1)
+        #expect(node.transaction()?.state == .ongoing)
+        node.advance(milliseconds: 1)
+        #expect(node.transaction()?.state == .prepareAbort)
+    }
+
+    @Test("a new coordinator whose clock is ahead of the others does not abort early")
+    func coordinatorAhead() throws {
+        let node = try TransactionNode()
+        node.add([0], try node.producer(timeout: 60_000))
+        let runtime = CoordinatorRuntime(
+            machine: try TransactionMachine.replaying(node.log, node.settings), log: node.log)
+        func moment(_ passed: Int64) -> CoordinatorMoment {
+            let right = node.time.wallClockMilliseconds + passed
+            return .init(
+                monotonicMilliseconds: passed, wallClockMilliseconds: right + 3_600_000,
+                cluster: ClusterTime(right))
+        }
+        runtime.activate(endOffset: node.log.endOffset, moment(0))
+        runtime.fireTimers(moment(50_000))
+        #expect(runtime.machine.entries["t"]?.transaction.state == .ongoing)
+        runtime.fireTimers(moment(60_000))
+        #expect(runtime.machine.entries["t"]?.transaction.state == .prepareAbort)
     }
 
     @Test("the next transaction waits for the markers of the one before it, and is not sent away")
@@ -187,6 +239,36 @@ import Testing
         transaction.producerEpoch = ProducerEpoch(epoch)
         _ = try node.log.append([try TransactionRecord.state(transaction).encoded()], .plain, at: .none)
         try node.crash()
+    }
+
+    @Test("the epoch that only fences begins no transaction", arguments: [0, 2])
+    func fencingEpoch(version: Int16) throws {
+        let node = try TransactionNode()
+        let first = try node.producer()
+        try exhaust(node, .max)
+        let highest = CoordinatorProducer(id: first.id, epoch: ProducerEpoch(.max))
+        #expect(node.add([0], highest, version: version).code == .producerFenced)
+        #expect(node.verify([0], highest).code == .producerFenced)
+        #expect(node.end(false, highest, version: version).code == .producerFenced)
+        #expect(node.transaction()?.state == .empty)
+        #expect(try node.producer().id != first.id)
+    }
+
+    @Test("a transaction that an earlier release has begun in that epoch ends with its time-out")
+    func inheritedFencingEpoch() throws {
+        let node = try TransactionNode()
+        let first = try node.producer()
+        node.add([0], first, version: 2)
+        try exhaust(node, .max)
+        let highest = CoordinatorProducer(id: first.id, epoch: ProducerEpoch(.max))
+        var partition = SimulatedPartition()
+        let batch = SimulatedBatch(
+            name: "old", transactionalID: "t", producer: highest, sequence: 0, version: 2)
+        let appended = partition.append(batch, .none)
+        #expect(appended.isNew)
+        node.advance(milliseconds: 70_000)
+        _ = partition.mark(try #require(node.orders.first), coordinatorEpoch: 0)
+        #expect(partition.isStable && partition.outcomes == ["old": false])
     }
 
     @Test("when the epochs of a producer ID run out, there is another", arguments: [true, false])

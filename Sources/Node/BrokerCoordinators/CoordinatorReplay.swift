@@ -29,6 +29,7 @@ enum CoordinatorReplayError: Error, CustomStringConvertible {
 struct CoordinatorReplay {
     private struct Entry {
         let offset: Offset
+        let timestamp: Timestamp
         let key: [UInt8]
         let value: [UInt8]?
     }
@@ -139,7 +140,9 @@ struct CoordinatorReplay {
             return try RecordBatch.records(
                 of: buffer.bytes(0..<header.byteCount), header: header, decompressor: decompressor
             ).compactMap { record in
-                record.key.map { Entry(offset: record.offset, key: $0, value: record.value) }
+                record.key.map {
+                    Entry(offset: record.offset, timestamp: record.timestamp, key: $0, value: record.value)
+                }
             }
         } catch {
             throw .batch(header.baseOffset, error)
@@ -152,9 +155,11 @@ struct CoordinatorReplay {
         for entry in entries {
             do {
                 if let value = entry.value {
-                    try machine.replay(key: entry.key.span.bytes, value: value.span.bytes, by: producer)
+                    try machine.replay(
+                        key: entry.key.span.bytes, value: value.span.bytes, by: producer, at: entry.timestamp)
                 } else {
-                    try machine.replay(key: entry.key.span.bytes, value: nil, by: producer)
+                    try machine.replay(
+                        key: entry.key.span.bytes, value: nil, by: producer, at: entry.timestamp)
                 }
             } catch {
                 throw .record(entry.offset, error)

@@ -3,6 +3,7 @@ package import BrokerCore
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Security
+internal import Settings
 internal import Transport
 
 /// InitProducerId: an identity for an idempotent producer (KIP-98), or for a transactional one.
@@ -53,8 +54,26 @@ package enum ProducerIDHandler {
             if context.connection.isWithinProcess, accepted.contains(response.errorCode) {
                 context.noteChange(.write, .transactionalID, name, [LogField("transaction", "abort")])
             }
-            context.noteTransaction(name, response.errorCode)
+            if response.errorCode == .invalidTransactionTimeout {
+                logRefusedTimeout(request.transactionTimeoutMilliseconds, of: name, context)
+            } else {
+                context.noteTransaction(name, response.errorCode)
+            }
             context.respond(response)
+        }
+    }
+
+    /// The response has no room for a message, so only the log can name the limit.
+    private static func logRefusedTimeout(_ milliseconds: Int32, of id: String, _ context: RequestContext) {
+        let limit = context.core.settings[BrokerSettings.transactionMaximumMilliseconds]
+        context.logRefusal("transaction refused", .warn) {
+            [
+                LogField("transactionalID", id), LogField("error", ErrorCode.invalidTransactionTimeout),
+                LogField(
+                    "reason",
+                    "the producer's transaction.timeout.ms is \(milliseconds), and must be between 1 and "
+                        + "the broker's transaction.max.timeout.ms, which is \(limit)"),
+            ]
         }
     }
 }

@@ -26,6 +26,11 @@ extension StickyTaskAssignor {
         node.topics.streams.assignmentInterval = 1_000
         node.topics.streams.taskOffsetInterval = 5_000
         node.ask(.commit([("in", 0, 7)]))
+        // The group is so old that its epochs wrap during the run.
+        let old = Int32.max - Int32(seed * 7 % 30)
+        try node.log.plant(GroupRecord.streams("group", .group(.init(epoch: old))), node.time)
+        try node.log.plant(GroupRecord.streams("group", .targetEpoch(.init(assignmentEpoch: old))), node.time)
+        try node.crash()
         let threads = (0..<6).map {
             StreamsThread("m\($0)", node, process: "p\($0 / 2)", instance: $0 < 2 ? "i\($0)" : nil)
         }

@@ -25,6 +25,7 @@ final class ConsumerGroup {
     private(set) var epoch: Int32 = 0
     /// The group epoch for which the target assignment was computed.
     private(set) var targetEpoch: Int32 = 0
+    var changeTimestamp: Int64 = 0
     private(set) var members: NameDictionary<ConsumerMember> = [:]
     /// IDs of static members by their instance IDs.
     private(set) var staticMembers: NameDictionary<String> = [:]
@@ -71,7 +72,7 @@ final class ConsumerGroup {
 
     var state: ConsumerGroupState {
         if members.isEmpty { return .empty }
-        if epoch > targetEpoch { return .assigning }
+        if SerialNumber.precedes(targetEpoch, epoch) { return .assigning }
         return members.values.allSatisfy { $0.isReconciled(to: targetEpoch) } ? .stable : .reconciling
     }
 

@@ -107,9 +107,12 @@ struct ConsumerGroupDraft {
     mutating func bump() {
         if isBumped { return }
         isBumped = true
-        epoch = max(epoch, 1) + 1
+        epoch = SerialNumber.next(after: max(epoch, 1))
         add(.group(group.id, ConsumerGroupMetadataValue(epoch: epoch)))
     }
+
+    /// Whether the target assignment is of an earlier group epoch.
+    var needsAssignment: Bool { SerialNumber.precedes(targetEpoch, epoch) }
 
     /// Records the topics that a regular expression matches.
     /// - Parameter names: the matching topics; nil deletes an expression that no member uses any more.

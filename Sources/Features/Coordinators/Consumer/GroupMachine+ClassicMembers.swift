@@ -147,8 +147,8 @@ extension GroupMachine {
     private func hasToJoin(
         _ member: ConsumerMember, _ group: ConsumerGroup, _ now: CoordinatorMoment
     ) -> Bool {
-        if member.epoch < group.targetEpoch || group.hasStaleTopics { return true }
-        if group.epoch > group.targetEpoch && mayAssign(group, now) { return true }
+        if SerialNumber.precedes(member.epoch, group.targetEpoch) || group.hasStaleTopics { return true }
+        if SerialNumber.precedes(group.targetEpoch, group.epoch) && mayAssign(group, now) { return true }
         switch member.state {
         case .stable: return false
         case .unrevoked, .unknown: return true

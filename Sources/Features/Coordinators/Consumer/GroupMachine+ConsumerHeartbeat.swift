@@ -134,7 +134,7 @@ extension GroupMachine {
         if isNewSubscription { draft.group.matches.forget(id) }
         let hasNewMatches = checkPermissions(of: updated, caller, &draft, now)
         bringUpToDate(&draft, isNewSubscription || hasNewMatches, now)
-        let mayBeLate = request.memberEpoch < verdict.highestEpoch
+        let mayBeLate = SerialNumber.precedes(request.memberEpoch, verdict.highestEpoch)
         // librdkafka does not confirm an empty assignment in the response to a join. So a member that would
         // keep nothing gets its partitions back, and revokes them after its next heartbeat.
         let isPostponed =
@@ -227,14 +227,15 @@ extension GroupMachine {
         // a revocation that is under way, so then its session has to end first.
         let mayRejoin = !member.isClassic && !member.isPausing && member.revoking.isEmpty
         if epoch == ConsumerMember.joiningEpoch, mayRejoin { return }
-        if epoch < member.epoch, epoch == member.previousEpoch, let owned,
+        let isOlder = SerialNumber.precedes(epoch, member.epoch)
+        if isOlder, epoch == member.previousEpoch, let owned,
             owned.isSubset(of: member.assigned)
         {
             return
         }
         throw GroupRefusal(
             .fencedMemberEpoch,
-            "The consumer group member has a \(epoch > member.epoch ? "greater" : "smaller") member epoch "
+            "The consumer group member has a \(isOlder ? "smaller" : "greater") member epoch "
                 + "(\(epoch)) than the one known by the group coordinator (\(member.epoch)). The member "
                 + "must abandon all its partitions and rejoin.")
     }
@@ -264,7 +265,7 @@ extension GroupMachine {
         _ draft: inout ConsumerGroupDraft, _ isNewSubscription: Bool, _ now: CoordinatorMoment
     ) {
         let group = draft.group
-        let isDue = isNewSubscription || draft.epoch == 0 || draft.epoch > draft.targetEpoch
+        let isDue = isNewSubscription || draft.epoch == 0 || draft.needsAssignment
         if isDue || group.hasStaleTopics {
             prunePatterns(&draft, now)
             let hasChanged = draft.updateTopics(environment)
@@ -272,7 +273,7 @@ extension GroupMachine {
             if hasChanged || isNewSubscription || draft.epoch == 0 { draft.bump() }
             group.hasStaleTopics = false
         }
-        if draft.epoch > draft.targetEpoch && mayAssign(group, now) {
+        if draft.needsAssignment && mayAssign(group, now) {
             draft.assign(settings.consumerAssignors)
             workCount += draft.topics.values.reduce(group.members.count) { $0 + Int($1.partitionCount) }
             group.lastAssignment = now.monotonicMilliseconds

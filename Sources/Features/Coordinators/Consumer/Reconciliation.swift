@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// Moves a member from its current assignment to its target (KIP-848). The member first revokes the
@@ -19,7 +20,7 @@ struct Reconciliation {
             return member.epoch == epoch ? member : step(member, from: member.epoch)
         case .unrevoked:
             guard let owned, !owned.intersects(member.revoking) else { return member }
-            return step(member, from: member.epoch + 1)
+            return step(member, from: SerialNumber.next(after: member.epoch))
         case .unreleased:
             return step(member, from: member.epoch)
         case .unknown:

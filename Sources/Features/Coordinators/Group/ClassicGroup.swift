@@ -128,7 +128,7 @@ final class ClassicGroup {
 
     /// Starts the next generation with the current members. Without members, the group becomes empty.
     func beginGeneration(_ now: CoordinatorMoment) {
-        generation = generation == .max ? 1 : generation + 1
+        generation = SerialNumber.next(after: generation)
         pendingSyncs.removeAll()
         if members.isEmpty {
             protocolName = nil

@@ -83,9 +83,11 @@ public final class GroupMachine: CoordinatorMachine {
     // MARK: Records
 
     public func replay(
-        key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?
+        key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?, at timestamp: Timestamp
     ) throws(ProtocolError) {
-        switch try GroupRecord(key: key, value: value) {
+        guard let record = try GroupRecord(key: key, value: value) else { return }
+        defer { noteChange(by: record, at: timestamp.rawValue) }
+        switch record {
         case .offset(let key, let committed?) where producer != nil:
             if let producer { hold(key, committed, by: producer.id, Self.loading) }
         case .offset(let key, let committed): apply(key, committed, Self.loading)
@@ -100,7 +102,6 @@ public final class GroupMachine: CoordinatorMachine {
         case .streams(let id, let record):
             streamsGroups.replay(record, of: id)
             handOverOffsets(of: id, Self.loading)
-        case nil: break
         }
     }
 
@@ -126,6 +127,19 @@ public final class GroupMachine: CoordinatorMachine {
                 streamsGroups.appended(record, of: id, now)
                 handOverOffsets(of: id, now)
             }
+            noteChange(by: record, at: now.retentionStart)
+        }
+    }
+
+    /// Keeps `HeartbeatGroup.changeTimestamp`. The record of the epoch outlasts compaction. Those of members
+    /// count too, because a crash can lose the epoch that follows a member's removal.
+    private func noteChange(by record: GroupRecord, at timestamp: Int64) {
+        switch record {
+        case .consumer(.group(let id, _)), .consumer(.member(let id, _, _)):
+            consumerGroups[id]?.changeTimestamp = timestamp
+        case .streams(let id, .group), .streams(let id, .member):
+            streamsGroups[id]?.changeTimestamp = timestamp
+        default: break
         }
     }
 

@@ -1,9 +1,13 @@
+internal import Base
 internal import KafkaProtocol
 
 /// A consumer group or a streams group. Both have an epoch for each member, and the same rules for offsets.
 protocol HeartbeatGroup: AnyObject {
     var id: String { get }
     var isEmpty: Bool { get }
+    /// When the group's epoch or a member last changed, in milliseconds since the Unix epoch. For an empty
+    /// group, that is when its last member left. A new coordinator takes it from the records' timestamps.
+    var changeTimestamp: Int64 { get }
     /// The tombstones that delete the empty group, without those of its offsets.
     var deletion: [GroupRecord] { get }
     /// Whether a transactional commit needs the member to hold its partitions even in the current epoch.
@@ -28,7 +32,9 @@ extension HeartbeatGroup {
         if let member = standing(of: one.member) {
             if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
             // A commit may cross the heartbeat that raises the member's epoch (KIP-1251).
-            if one.epoch < member.epoch, hasHeldAll(of: one, in: environment) { return nil }
+            if SerialNumber.precedes(one.epoch, member.epoch), hasHeldAll(of: one, in: environment) {
+                return nil
+            }
             if one.isInTransaction, limitsTransactionsToOwners, !hasHeldAll(of: one, in: environment) {
                 return .staleMemberEpoch
             }
@@ -66,7 +72,7 @@ extension ConsumerGroup: HeartbeatGroup {
         one.topics().allSatisfy { name, partitions in
             let since =
                 environment.topic(named: name).flatMap { members[one.member]?.heldSince[$0.id] } ?? [:]
-            return partitions.allSatisfy { since[$0] ?? .max <= one.epoch }
+            return partitions.allSatisfy { one.hasReached(since[$0]) }
         }
     }
 }

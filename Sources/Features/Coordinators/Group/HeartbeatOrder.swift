@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// Recognizes heartbeats that a member's later ones have overtaken, in consumer groups and streams groups.
@@ -37,9 +38,10 @@ struct HeartbeatOrder<Report> {
         stored: (epoch: Int32, previousEpoch: Int32, isRevoking: Bool)
     ) throws(GroupRefusal) -> Verdict {
         // A member that is new, or returns from a pause, has no positive epoch and starts afresh.
-        highestEpoch = max(epoch, min(max(highestEpoch, stored.previousEpoch), stored.epoch))
+        let known = SerialNumber.earlier(SerialNumber.later(highestEpoch, stored.previousEpoch), stored.epoch)
+        highestEpoch = SerialNumber.later(epoch, known)
         var verdict = Verdict(highestEpoch: highestEpoch)
-        let (connection, report) = (caller.connectionTime, epoch < highestEpoch ? nil : report)
+        let (connection, report) = (caller.connectionTime, epoch == highestEpoch ? report : nil)
         let earlier = doubted.firstIndex { $0.connection == connection }.map { doubted.remove(at: $0) }
         if connection < currentConnection, earlier == nil {
             doubted = doubted.suffix(Self.doubtLimit - 1) + [(connection, report)]

@@ -5,14 +5,13 @@ internal import KafkaProtocol
 extension GroupMachine {
     /// Deletes a group's expired offsets, and the group itself if it is empty and has no offsets left.
     ///
-    /// When an offset's retention time starts depends on the group:
-    /// - In a group that only stores offsets, it starts at the offset's commit.
-    /// - In a group whose members have all left, it starts when the last member left. If that time is
-    ///   unknown, it starts at the commit.
-    /// - In a stable group of consumers, it starts at the commit. Offsets of subscribed topics do not expire.
-    /// - In any other group, offsets do not expire.
+    /// An offset expires when its commit is older than the retention time, and its group has no use for it:
+    /// - A group that only stores offsets needs nothing more.
+    /// - A group whose members have all left must have been empty for the retention time.
+    /// - A group of consumers must not subscribe to the topic, and must have been unchanged for a while.
+    /// - In any other group, and while a classic group rebalances, offsets do not expire.
     ///
-    /// If the client set an expiry time, that replaces the retention time for an offset that can expire.
+    /// If the client set an expiry time, that replaces these times for an offset that can expire.
     func sweep(_ id: String, _ now: CoordinatorMoment, _ effects: inout Effects) {
         if let group = heartbeatGroup(id) { return sweep(group, now, &effects) }
         guard let group = groups[id] else { return }
@@ -35,17 +34,14 @@ extension GroupMachine {
         }
     }
 
-    /// In a consumer or streams group, the retention time starts at the commit, and an offset does not expire
-    /// while a member reads its topic.
     private func sweep(_ group: any HeartbeatGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
         effects.isAtomic = false
         let all = offsets.sorted(of: group.id)
         let expired = all.filter { key, committed in
             if offsets.hasPending(key) { return false }
             if isLeftOver(key, committed) { return true }
-            if group.isSubscribed(to: key.topic) || neverExpires(key) { return false }
-            if let own = committed.expireTimestamp { return now.hasExpired(own) }
-            return now.hasExpired(committed.commitTimestamp, after: settings.offsetsRetention)
+            return !group.isSubscribed(to: key.topic)
+                && isOverdue(key, committed, groupChange: group.changeTimestamp, isEmpty: group.isEmpty, now)
         }
         for (key, _) in expired { effects.records.append(.offset(key, nil)) }
         guard expired.count == all.count, group.isEmpty, !offsets.hasPending(of: group.id) else {
@@ -108,19 +104,29 @@ extension GroupMachine {
     private func isExpired(
         _ key: OffsetKey, _ committed: CommittedOffset, _ group: ClassicGroup, _ now: CoordinatorMoment
     ) -> Bool {
+        let isEmpty = group.state == .empty
+        guard isEmpty || group.state == .stable && group.usesConsumerProtocol else { return false }
+        let change = group.protocolType == nil ? nil : group.stateTimestamp
+        return isOverdue(key, committed, groupChange: change, isEmpty: isEmpty, now)
+            && !group.subscribedTopics.contains(key.topic)
+    }
+
+    /// How long a group with members must be unchanged before it loses offsets, unless the retention time is
+    /// shorter. The only reader of a topic may just be restarting. With the whole retention time, a group
+    /// that is deployed each week would never lose the offsets of topics that it has given up.
+    private static let settlingMilliseconds: Int64 = 3_600_000
+
+    /// Whether an offset has expired, provided that no member subscribes to its topic.
+    /// - Parameter groupChange: when the group's members last changed; nil if that is unknown.
+    private func isOverdue(
+        _ key: OffsetKey, _ committed: CommittedOffset, groupChange: Int64?, isEmpty: Bool,
+        _ now: CoordinatorMoment
+    ) -> Bool {
         if neverExpires(key) { return false }
-        let base: Int64
-        switch group.state {
-        case .empty:
-            base =
-                group.protocolType == nil
-                ? committed.commitTimestamp : group.stateTimestamp ?? committed.commitTimestamp
-        case .stable where group.usesConsumerProtocol:
-            if group.subscribedTopics.contains(key.topic) { return false }
-            base = committed.commitTimestamp
-        default: return false
-        }
         if let own = committed.expireTimestamp { return now.hasExpired(own) }
-        return now.hasExpired(base, after: settings.offsetsRetention)
+        let retention = settings.offsetsRetention
+        let wait = isEmpty ? retention : min(retention, Self.settlingMilliseconds)
+        if let groupChange, !now.hasExpired(groupChange, after: wait) { return false }
+        return now.hasExpired(committed.commitTimestamp, after: retention)
     }
 }

@@ -34,6 +34,9 @@ struct Committer {
 
     var isInTransaction: Bool { version == nil }
 
+    /// Whether the commit's epoch is `other` or a later one; false for nil.
+    func hasReached(_ other: Int32?) -> Bool { other.map { !SerialNumber.precedes(epoch, $0) } ?? false }
+
     /// Whether the request identifies a member, by epoch, member ID or instance ID.
     var isNamed: Bool { epoch >= 0 || !member.isEmpty || instance != nil }
 }

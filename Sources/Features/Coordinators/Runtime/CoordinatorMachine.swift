@@ -80,9 +80,18 @@ public struct CoordinatorMoment: Hashable, Sendable {
     /// The timestamp for something that is deleted when it gets old.
     var retentionStart: Int64 { cluster?.latest ?? wallClockMilliseconds }
 
+    /// The timestamp for the coordinator's records.
+    var recordTimestamp: Timestamp { Timestamp(cluster?.forRecords ?? wallClockMilliseconds) }
+
+    /// The milliseconds that have passed since a timestamp by the clocks of all nodes; negative if it is in
+    /// the future for one of them.
+    func leastAge(of timestamp: Int64) -> Int64 {
+        (cluster?.forExpiry ?? wallClockMilliseconds).subtractingSaturated(timestamp)
+    }
+
     /// Whether so many milliseconds have passed since a timestamp by the clocks of all nodes.
     func hasExpired(_ timestamp: Int64, after milliseconds: Int64 = 0) -> Bool {
-        (cluster?.forExpiry ?? wallClockMilliseconds).subtractingSaturated(timestamp) >= milliseconds
+        leastAge(of: timestamp) >= milliseconds
     }
 }
 
@@ -133,9 +142,12 @@ public protocol CoordinatorMachine: AnyObject, SendableMetatype {
 
     /// Applies a record during loading. Called in log order.
     ///
-    /// - Parameter producer: the producer of a transactional record; nil for a record that applies at once.
+    /// - Parameters:
+    ///   - producer: the producer of a transactional record; nil for a record that applies at once.
+    ///   - timestamp: when the record was written.
     /// - Throws: if a record of a known type is malformed.
-    func replay(key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?) throws(ProtocolError)
+    func replay(key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?, at timestamp: Timestamp)
+        throws(ProtocolError)
 
     /// Applies a transaction marker during loading. Called in log order.
     func replayMarker(by producer: CoordinatorProducer, isCommit: Bool)
@@ -178,8 +190,8 @@ public protocol CoordinatorMachine: AnyObject, SendableMetatype {
 }
 
 extension CoordinatorMachine {
-    /// Replays a record that is not part of a transaction.
+    /// Replays a record that is not part of a transaction, and has no timestamp.
     public func replay(key: RawSpan, value: RawSpan?) throws(ProtocolError) {
-        try replay(key: key, value: value, by: nil)
+        try replay(key: key, value: value, by: nil, at: .none)
     }
 }

@@ -232,7 +232,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     }
 
     private func append(_ effects: Machine.Effects, _ now: CoordinatorMoment) throws(CoordinatorLogError) {
-        let timestamp = Timestamp(now.wallClockMilliseconds)
+        let timestamp = now.recordTimestamp
         var first = 0
         while first < effects.records.count {
             var batch: [CoordinatorRecordBytes] = []

@@ -50,8 +50,9 @@ public final class ShareStateMachine: CoordinatorMachine {
 
     // MARK: Records
 
-    public func replay(key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?) throws(ProtocolError)
-    {
+    public func replay(
+        key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?, at timestamp: Timestamp
+    ) throws(ProtocolError) {
         if let record = try ShareStateRecord(key: key, value: value) { apply(record) }
     }
 

@@ -29,6 +29,7 @@ final class StreamsGroup: HeartbeatGroup {
     // Both epochs begin at 1, because a member that waits for the first assignment needs an epoch above 0.
     private(set) var metadata = StreamsGroupMetadataValue(epoch: 1)
     private(set) var targetMetadata = StreamsGroupTargetAssignmentMetadataValue(assignmentEpoch: 1)
+    var changeTimestamp: Int64 = 0
     private(set) var topology: StreamsTopology?
     private(set) var members: NameDictionary<StreamsMember> = [:]
     private(set) var targets: NameDictionary<TaskSet> = [:]
@@ -62,11 +63,13 @@ final class StreamsGroup: HeartbeatGroup {
         if isEmpty { return .empty }
         if topology?.value.epoch != metadata.validatedTopologyEpoch { return .notReady }
         let epoch = targetMetadata.assignmentEpoch
-        if metadata.epoch > epoch { return .assigning }
+        if SerialNumber.precedes(epoch, metadata.epoch) { return .assigning }
         return members.values.allSatisfy { $0.current.isReconciled(to: epoch) } ? .stable : .reconciling
     }
 
-    var nextEpoch: Int32 { max(metadata.epoch, targetMetadata.assignmentEpoch) &+ 1 }
+    var nextEpoch: Int32 {
+        SerialNumber.next(after: SerialNumber.later(metadata.epoch, targetMetadata.assignmentEpoch))
+    }
 
     /// Whether the target is only a step towards an even distribution of the tasks.
     var hasPendingMoves: Bool {
@@ -196,7 +199,7 @@ final class StreamsGroup: HeartbeatGroup {
             // Kafka Streams lets only one subtopology read a topic.
             guard let place = topology.readers[name]?.first else { return false }
             let id = topology.parts[place].subtopologyID
-            return partitions.allSatisfy { since[StreamsTask(id, $0)] ?? .max <= one.epoch }
+            return partitions.allSatisfy { one.hasReached(since[StreamsTask(id, $0)]) }
         }
     }
 }

@@ -93,7 +93,8 @@ struct StreamsHeartbeat {
         let (epoch, current) = (request.memberEpoch, member.current)
         let foreign = owned?.filter { !current.holds($0) }
         let hasMissedResponse =
-            epoch < current.epoch && epoch == current.previousEpoch && foreign?.isEmpty == true
+            SerialNumber.precedes(epoch, current.epoch) && epoch == current.previousEpoch
+            && foreign?.isEmpty == true
         guard epoch == current.epoch || hasMissedResponse else {
             throw GroupRefusal(
                 .fencedMemberEpoch, "The member's epoch is \(current.epoch), not \(epoch). It must rejoin.")
@@ -131,7 +132,7 @@ struct StreamsHeartbeat {
             records.append(.member(request.memberID, member.metadata))
         }
         if isSuccessor { record(target, for: request.memberID) }
-        if epoch > targetEpoch {
+        if SerialNumber.precedes(targetEpoch, epoch) {
             if let reason = reasonToWait(now) {
                 statuses.append(StreamsStatus(.assignmentDelayed, reason))
             } else {

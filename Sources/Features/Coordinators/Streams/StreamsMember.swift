@@ -81,7 +81,9 @@ struct TaskAssignment: Equatable {
     ) {
         if isReconciled(to: targetEpoch) || awaitsRevocation(owned) { return }
         // The new epoch fences late commits for the tasks that the member has just released.
-        if !revoking.isEmpty, epoch < targetEpoch { epoch += 1 }
+        if !revoking.isEmpty, SerialNumber.precedes(epoch, targetEpoch) {
+            epoch = SerialNumber.next(after: epoch)
+        }
         revoking = []
         for one in assigned.subtracting(target) {
             let role = target.role(of: one.task)
@@ -96,7 +98,7 @@ struct TaskAssignment: Equatable {
             return
         }
         revoking = []
-        epoch = max(epoch, targetEpoch)
+        epoch = SerialNumber.later(epoch, targetEpoch)
         for one in target.subtracting(assigned) where isFree(one) {
             assigned.insert(one)
             guard one.role == .active else { continue }

@@ -167,6 +167,9 @@ public struct Transaction: Hashable, Sendable {
         result.producerEpoch = nextEpoch
         result.lastProducerEpoch = .none
         result.nextProducerID = .none
+        // Earlier releases and Kafka may have begun a transaction in the last epoch. Partitions refuse its
+        // markers under transaction version 2, because their epoch cannot be higher.
+        if producer.isFencingOnly { result.clientVersion = 0 }
         return result
     }
 
@@ -183,4 +186,10 @@ public struct Transaction: Hashable, Sendable {
         }
         return result
     }
+}
+
+extension CoordinatorProducer {
+    /// Whether the epoch is the highest one, which no producer is given. Requests with it are refused: no
+    /// marker could have a higher epoch, so their transaction would never end.
+    public var isFencingOnly: Bool { epoch.rawValue == Transaction.lastEpoch }
 }

@@ -41,7 +41,7 @@ public struct TransactionListing: Sendable {
     {
         var states: [ListTransactionsResponse.TransactionState] = []
         var idleCount = 0
-        for entry in entries.values where matches(entry.transaction) && isVisible(entry.transaction.id) {
+        for entry in entries.values where matches(entry) && isVisible(entry.transaction.id) {
             let found = entry.transaction
             if found.state.isIdle {
                 idleCount += 1
@@ -55,12 +55,13 @@ public struct TransactionListing: Sendable {
         return states
     }
 
-    private func matches(_ transaction: Transaction) -> Bool {
+    private func matches(_ entry: TransactionMachine.Entry) -> Bool {
+        let transaction = entry.transaction
         if !filter.states.isEmpty && !filter.states.contains(transaction.state) { return false }
         if !filter.producerIDs.isEmpty && !filter.producerIDs.contains(transaction.producerID) {
             return false
         }
         guard let duration = filter.durationMilliseconds else { return true }
-        return transaction.startTimestamp >= 0 && now.age(of: transaction.startTimestamp) > duration
+        return entry.age(now).map { $0 > duration } ?? false
     }
 }

@@ -9,16 +9,18 @@ internal import RecordFormat
 ///     Ongoing          start       start       start       start
 ///     Empty            invalid     invalid     invalid     start, no markers
 ///     PrepareCommit    busy        invalid     busy        invalid
-///     PrepareAbort     invalid     busy        invalid     busy
+///     PrepareAbort     invalid     busy        fenced      busy
 ///     CompleteCommit   done        invalid     invalid     start, no markers
 ///       on a retry                             done        invalid
 ///     CompleteAbort    invalid     done        invalid     start, no markers
-///       on a retry                             invalid     done
+///       on a retry                             fenced      done
 ///
 /// - start: the commit or abort begins. "No markers" means that the transaction has no partitions to mark.
 /// - done: the request succeeds and changes nothing.
 /// - busy: the error CONCURRENT_TRANSACTIONS.
 /// - invalid: the error INVALID_TXN_STATE.
+/// - fenced: the error PRODUCER_FENCED. The commit is no retry: the coordinator has aborted the transaction
+///   and incremented the epoch. Applications recover from this error, as in version 1 (KAFKA-20785).
 ///
 /// In version 1, several transactions share a producer epoch, so a retry cannot be distinguished from a
 /// delayed request. In version 2, the end of each transaction increments the epoch. A request with the
@@ -37,6 +39,7 @@ extension TransactionMachine {
             return refused(.invalidProducerIDMapping)
         }
         let producer = CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch)
+        if producer.isFencingOnly { return refused(.producerFenced) }
         let claim: Claim
         switch clientVersion >= 2 ? claimOfBumping(producer, transaction) : claimOf(producer, transaction) {
         case .failure(let refusal): return refused(refusal.code)
@@ -132,6 +135,9 @@ extension TransactionMachine {
     private func outcome(
         _ state: TransactionState, _ isCommit: Bool, _ claim: Claim, _ clientVersion: Int16
     ) -> Outcome {
+        if isCommit, claim == .again, state == .prepareAbort || state == .completeAbort {
+            return .refused(.producerFenced)
+        }
         switch state {
         case .ongoing: return .decided
         case .prepareCommit: return .refused(isCommit ? .concurrentTransactions : .invalidTxnState)

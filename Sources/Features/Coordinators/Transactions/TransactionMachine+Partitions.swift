@@ -59,6 +59,7 @@ extension TransactionMachine {
         guard let transaction = entries[what.transactionalID]?.transaction else {
             return .failure(Refusal(code: .invalidProducerIDMapping))
         }
+        if what.producer.isFencingOnly { return .failure(Refusal(code: .producerFenced)) }
         if transaction.state.isPrepared && what.producer == transaction.successor {
             return .failure(Refusal(code: .concurrentTransactions))
         }

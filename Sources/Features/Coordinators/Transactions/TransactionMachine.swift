@@ -15,6 +15,14 @@ public final class TransactionMachine: CoordinatorMachine {
         var transaction: Transaction
         /// The partitions that still lack the marker of a prepared commit or abort.
         var unmarked: Set<TopicPartition> = []
+        /// When the ongoing transaction began, in monotonic milliseconds. Nil without one, and while loading.
+        var began: Int64?
+
+        /// For how long the latest transaction has existed; nil before the first one.
+        func age(_ now: CoordinatorMoment) -> Int64? {
+            if let began { return now.monotonicMilliseconds.subtractingSaturated(began) }
+            return transaction.startTimestamp >= 0 ? now.age(of: transaction.startTimestamp) : nil
+        }
     }
 
     /// The coordinator's settings. They may change at any time.
@@ -43,10 +51,10 @@ public final class TransactionMachine: CoordinatorMachine {
     // MARK: Records
 
     public func replay(
-        key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?
+        key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?, at timestamp: Timestamp
     ) throws(ProtocolError) {
         switch try TransactionRecord(key: key, value: value) {
-        case .state(let transaction): applyTransaction(transaction)
+        case .state(let transaction): applyTransaction(transaction, began: nil)
         case .forgotten(let id): forget(id)
         case nil: break
         }
@@ -57,15 +65,18 @@ public final class TransactionMachine: CoordinatorMachine {
     public func appended(_ records: [TransactionRecord], _ now: CoordinatorMoment) {
         for record in records {
             switch record {
-            case .state(let transaction): applyTransaction(transaction)
+            case .state(let transaction):
+                let began = entries[transaction.id]?.began ?? now.monotonicMilliseconds
+                applyTransaction(transaction, began: transaction.state == .ongoing ? began : nil)
             case .forgotten(let id): forget(id)
             }
         }
     }
 
-    private func applyTransaction(_ transaction: Transaction) {
+    private func applyTransaction(_ transaction: Transaction, began: Int64?) {
         entries[transaction.id] = Entry(
-            transaction: transaction, unmarked: transaction.state.isPrepared ? transaction.partitions : [])
+            transaction: transaction, unmarked: transaction.state.isPrepared ? transaction.partitions : [],
+            began: began)
         if transaction.state == .ongoing {
             open.insert(transaction.id)
         } else {
@@ -189,6 +200,13 @@ public final class TransactionMachine: CoordinatorMachine {
 
     public func loaded(_ now: CoordinatorMoment, _ effects: inout Effects) {
         workCount += entries.count
+        for id in open {
+            guard let start = entries[id]?.transaction.startTimestamp else { continue }
+            // Only the wall clock tells how much of the time-out has passed. If the start lies in the future,
+            // the time-out begins now. A clock that is ahead of the others does not shorten it.
+            entries[id]?.began = now.monotonicMilliseconds.subtractingSaturated(
+                max(now.leastAge(of: start), 0))
+        }
         let prepared = entries.filter { $0.value.transaction.state.isPrepared }
         for (id, entry) in prepared.sorted(by: { $0.key < $1.key }) {
             // The log does not say which markers were written before the restart, so write all of them again.
@@ -212,8 +230,8 @@ public final class TransactionMachine: CoordinatorMachine {
             return true
         }
         if let id = overdue.popLast() {
-            if let transaction = entries[id]?.transaction, isOverdue(transaction, now) {
-                decide(transaction.fenced(now), now, &effects)
+            if let entry = entries[id], isOverdue(entry, now) {
+                decide(entry.transaction.fenced(now), now, &effects)
             }
             return true
         }
@@ -230,7 +248,7 @@ public final class TransactionMachine: CoordinatorMachine {
         case .markerWaitTimeout(let id): refuseExpiredRequests(id, now, &effects)
         case .timeouts:
             workCount += open.count
-            overdue = open.filter { entries[$0].map { isOverdue($0.transaction, now) } ?? false }.sorted(
+            overdue = open.filter { entries[$0].map { isOverdue($0, now) } ?? false }.sorted(
                 by: >)
             deadlines.add(.timeouts, at: now.deadline(after: settings.timeoutCheck))
         case .expiration:
@@ -244,10 +262,9 @@ public final class TransactionMachine: CoordinatorMachine {
         return true
     }
 
-    private func isOverdue(_ transaction: Transaction, _ now: CoordinatorMoment) -> Bool {
-        transaction.state == .ongoing
-            && now.age(of: transaction.startTimestamp)
-                >= Int64(transaction.timeoutMilliseconds)
+    private func isOverdue(_ entry: Entry, _ now: CoordinatorMoment) -> Bool {
+        entry.transaction.state == .ongoing
+            && entry.age(now) ?? 0 >= Int64(entry.transaction.timeoutMilliseconds)
     }
 
     private func isSilent(_ transaction: Transaction, _ now: CoordinatorMoment) -> Bool {

@@ -51,6 +51,8 @@ package final class TransactionVerifier {
         _ append: TransactionalAppend, at leader: LeaderReplica,
         done: @escaping (TransactionConfirmation) -> Void
     ) {
+        // Also without verification: the coordinator's markers would have a lower epoch, and be refused.
+        if append.producer.isFencingOnly { return done(.refused(.invalidProducerEpoch)) }
         if append.transactionVersion != .adding, !core.settings[BrokerSettings.transactionVerification] {
             return done(.confirmed(.none))
         }
