@@ -79,7 +79,7 @@ struct SimulatedPartition {
         if let outcome = outcomes[batch.name] {
             faults.append("\(batch.name) goes on after its end, which is \(outcome)")
         }
-        states.update(header)
+        states.update(header, at: header.maxTimestamp)
         open[batch.producer.id] = batch.name
         return (.none, true)
     }
@@ -95,7 +95,8 @@ struct SimulatedPartition {
             return false
         }
         let ended = states.complete(
-            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch)
+            header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch,
+            at: header.maxTimestamp)
         guard let ended else { return true }
         states.transactionIndexed(ended)
         guard let name = open.removeValue(forKey: order.producer.id) else {
