@@ -12,10 +12,12 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import NODES, WITHOUT_BALANCER, Cluster
 from numbered_producers import KINDS, NumberedProducer, advance, expect_once_and_in_order, read_numbers
-from numbered_records import Background
+from relays import FETCH, Relay
 from scripts.waiting import PATIENCE_SECONDS
 
 pytestmark = [pytest.mark.release, pytest.mark.lanes(8)]
+
+PRODUCE = 0
 
 
 def restart_some(cluster, chance):
@@ -54,43 +56,57 @@ def test_java_and_librdkafka_go_through_restarts_and_kills_of_any_nodes(system):
     system.expect_no_damage(cluster.bootstrap)
 
 
-class Overload(Background):
-    """Gives a process a small share of the time, as a container's limit of CPU does."""
+class Backlog(Relay):
+    """Holds the responses of one API back, as the queues of an overloaded node do."""
 
-    def __init__(self, process):
+    request_queue_size = 256
+
+    def __init__(self, key, seconds):
         super().__init__()
-        self.process = process
+        self.key, self.seconds = key, seconds
 
-    def step(self):
-        self.process.send_signal(signal.SIGSTOP)
-        time.sleep(0.15)
-        self.process.send_signal(signal.SIGCONT)
-        time.sleep(0.03)
+    def respond(self, request, pass_on):
+        response = pass_on(request)
+        if int.from_bytes(request[:2]) == self.key:
+            time.sleep(self.seconds)
+        return response
 
 
-@pytest.mark.seconds(60)
-def test_a_hundred_producers_begin_on_new_topics_of_an_overloaded_node(system):
-    """The producers learn of each topic from the controller's node, often before its leader does."""
-    cluster = Cluster(system, {**WITHOUT_BALANCER, "auto.create.topics.enable": "false"}, voters=1)
-    cluster.start(2)
-    cluster.catch_up()
-    client = {"bootstrap.servers": cluster.addresses[1], "log_level": 0}
+@pytest.fixture
+def overloaded(system):
+    """Node 2 learns of a topic later than its producers, and so between two of their batches."""
+    with Backlog(FETCH, 0.25) as metadata, Backlog(PRODUCE, 0.15) as batches:
+        settings = {**WITHOUT_BALANCER, "auto.create.topics.enable": "false"}
+        cluster = Cluster(system, settings, voters=1, starts=False)
+        cluster.start_behind(metadata, 1)
+        cluster.settings["controller.quorum.bootstrap.servers"] = metadata.address
+        cluster.start_behind(batches, 2)
+        cluster.catch_up()
+        yield cluster
+
+
+@pytest.mark.seconds(30)
+def test_a_hundred_producers_begin_on_new_topics_of_an_overloaded_node(overloaded):
+    client = {"bootstrap.servers": overloaded.addresses[1], "log_level": 0}
     admin = AdminClient(client)
-    producers = [Producer({**client, "enable.idempotence": True, "linger.ms": 0}) for _ in range(100)]
-    topics, count, refused = [f"new-{number}" for number in range(30)], 24, Counter()
+    own = {"enable.idempotence": True, "linger.ms": 0, "batch.num.messages": 1}
+    producers = [Producer(client | own) for _ in range(100)]
+    # A node gives some partitions of so many topics another lane than the one that has refused their batches.
+    topics, partitions, count, refused = [f"new-{number}" for number in range(12)], 3, 5, Counter()
 
     def note(error, _):
         if error:
             refused[error.name()] += 1
 
-    with Overload(cluster.running[2]):
-        for topic in topics:
-            admin.create_topics([NewTopic(topic, 4, replica_assignment=[[2]] * 4)])[topic].result()
+    for topic in topics:
+        admin.create_topics([NewTopic(topic, partitions, replica_assignment=[[2]] * partitions)])[
+            topic
+        ].result()
+        for name, producer in enumerate(producers):
             for number in range(count):
-                for name, producer in enumerate(producers):
-                    producer.produce(topic, f"{name} {number}", partition=name % 4, on_delivery=note)
-            assert [producer.flush(PATIENCE_SECONDS) for producer in producers] == [0] * len(producers)
-    found = [read_numbers(cluster.bootstrap, topic) for topic in topics]
-    lists = [numbers[str(name)][name % 4] for numbers in found for name in range(len(producers))]
+                producer.produce(topic, f"{name} {number}", partition=name % partitions, on_delivery=note)
+        assert [producer.flush(PATIENCE_SECONDS) for producer in producers] == [0] * len(producers)
+    found = [read_numbers(overloaded.addresses[1], topic) for topic in topics]
+    lists = [numbers[str(name)][name % partitions] for numbers in found for name in range(len(producers))]
     wrong = [numbers for numbers in lists if numbers != list(range(count))]
     assert (refused, wrong[:3]) == ({}, []), f"{len(wrong)} sequences are incomplete or out of order"
