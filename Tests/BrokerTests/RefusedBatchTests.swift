@@ -107,13 +107,14 @@ struct RefusedBatchTests {
         "waits for a new producer's first batch, which has failed elsewhere", arguments: [0, Int32.max - 2])
     func failedElsewhere(first: Int32) throws {
         let (second, third) = ((first &+ 2) & .max, (first &+ 4) & .max)
-        #expect(try produce(second, third, third) == Array(repeating: .notEnoughReplicas, count: 3))
+        #expect(try produce(second, third) == [.notEnoughReplicas, .notEnoughReplicas])
         if first != 0 { #expect(try produce(first, second) == [.notEnoughReplicas, .notEnoughReplicas]) }
         #expect(try produce(first, second, third).allSatisfy { $0 == ErrorCode.none })
     }
 
     @Test("waits for the parts of a new producer's first batch, which was too large")
     func tooLarge() throws {
+        fixture.clock.advance(milliseconds: RefusedBatches.newLeaderMilliseconds)
         for _ in 0..<2 {
             #expect(try produce(0, valueByteCount: 600) == [.messageTooLarge])
             #expect(try produce(2) == [.notEnoughReplicas])
@@ -121,9 +122,17 @@ struct RefusedBatchTests {
         #expect(try produce(0, 2).allSatisfy { $0 == ErrorCode.none })
     }
 
-    @Test("is appended at its second attempt, if the log has forgotten the producer")
+    @Test("is appended at its second attempt, if a new leader does not know the producer")
     func forgottenProducer() throws {
         #expect(try produce(40, 42) == [.notEnoughReplicas, .notEnoughReplicas])
+        #expect(try produce(40, 42).allSatisfy { $0 == ErrorCode.none })
+    }
+
+    @Test(
+        "is appended at once if the log has forgotten the producer, the leader is not new, and nothing has failed"
+    )
+    func idleProducer() throws {
+        fixture.clock.advance(milliseconds: RefusedBatches.newLeaderMilliseconds)
         #expect(try produce(40, 42).allSatisfy { $0 == ErrorCode.none })
     }
 

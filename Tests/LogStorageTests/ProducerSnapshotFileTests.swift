@@ -183,18 +183,18 @@ struct ProducerSnapshotFileTests {
         #expect((entry..<entry + ProducerSnapshotFile.entryByteCount).contains(position))
     }
 
-    @Test("the earlier batches of a producer are read back, whatever IDs other producers have made up")
+    @Test("the earlier batches of a producer are read back, also with the IDs of restores and made-up ones")
     func earlierBatches() throws {
         var states = ProducerStates()
         for sequence in 0..<7 as Range<Int32> {
-            for producer in [7, 8, 1 << 62 + 4 * 8 + 2, Int64.max] as [Int64] {
+            for producer in [7, 1 << 62 + 7, 8, 7 << 60 + 4 * 8 + 2, Int64.max] as [Int64] {
                 try states.append(producer: producer, sequence: sequence, timestamp: Int64(sequence))
             }
         }
         let entries = try ProducerSnapshotFile.decode(bytes: ProducerSnapshotFile.encode(states))
         #expect(entries.map(\.producerID) == states.entries.map(\.producerID))
-        #expect(entries.map(\.batchCount) == [5, 3, 1, 1])
-        #expect(entries.first == states.entries.first)
+        #expect(entries.map(\.batchCount) == [5, 5, 3, 1, 1])
+        #expect(entries.prefix(2) == states.entries.prefix(2))
     }
 
     @Test("a producer that is in a snapshot twice is refused")

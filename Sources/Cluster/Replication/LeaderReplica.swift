@@ -17,6 +17,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     public private(set) var leaderEpochStartOffset: Offset
     /// Where it ended when this broker became the leader, which may be several epochs ago.
     private(set) var electionOffset: Offset
+    /// When this broker became the leader, in monotonic nanoseconds.
+    public let electionTime: UInt64
     /// This broker.
     let nodeID: Int32
     let context: ReplicaContext
@@ -60,6 +62,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         inSync = InSyncReplicas(assignment.inSyncReplicas, partitionEpoch: assignment.partitionEpoch)
         leaderEpochStartOffset = log.logEndOffset
         electionOffset = log.logEndOffset
+        electionTime = log.lane.timeSource.monotonicNanoseconds()
         toldEndOffset = log.writtenEndOffset
         toldStartOffset = log.logStartOffset
         log.observer = self
@@ -87,6 +90,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         nodeID = state.nodeID
         leaderEpochStartOffset = state.leaderEpochStartOffset
         electionOffset = state.electionOffset
+        electionTime = state.electionTime
         followers = state.followers
         inSync = state.inSync
         produceWaiters = state.produceWaiters

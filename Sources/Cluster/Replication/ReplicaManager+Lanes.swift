@@ -29,6 +29,7 @@ struct LeadershipState {
     let nodeID: Int32
     let leaderEpochStartOffset: Offset
     let electionOffset: Offset
+    let electionTime: UInt64
     let followers: [RemoteReplica]
     let inSync: InSyncReplicas
     let produceWaiters: (written: ProduceWaiters, committed: ProduceWaiters)
@@ -115,7 +116,8 @@ extension LeaderReplica {
         let waiters = (relayed(&produceWaiters.written), relayed(&produceWaiters.committed))
         let state = LeadershipState(
             assignment: assignment, nodeID: nodeID, leaderEpochStartOffset: leaderEpochStartOffset,
-            electionOffset: electionOffset, followers: followers, inSync: inSync, produceWaiters: waiters,
+            electionOffset: electionOffset, electionTime: electionTime, followers: followers, inSync: inSync,
+            produceWaiters: waiters,
             watch: watch, earlyAcknowledgedEndOffset: earlyAcknowledgedEndOffset, succession: succession)
         end(.notLeader(partition))
         return state

@@ -35,7 +35,6 @@ final class ValidationGate: RecordGate {
     /// Bounded by the produce requests in flight. Each of these partitions has one check under way.
     private var held: [TopicPartition: [HeldBatch]] = [:]
     private let scheduler: CheckScheduler
-    private var gaps: SequenceGaps
     private var nextRefresh: UInt64 = 0
 
     /// A deletion in the registry takes effect after at most twice this time, while records arrive.
@@ -46,7 +45,6 @@ final class ValidationGate: RecordGate {
     init(_ broker: BrokerLane, _ shared: SharedRegistry) {
         self.broker = broker
         self.shared = shared
-        gaps = SequenceGaps(broker.core)
         scheduler = CheckScheduler(broker, shared)
         scheduler.conclude = { [weak self] in self?.conclude($0, $1) }
     }
@@ -76,7 +74,6 @@ final class ValidationGate: RecordGate {
 
     func admits(_ records: BufferSlice, to partition: TopicPartition) -> Bool {
         if !held.isEmpty, holds(partition) { return false }
-        if gaps.concern(records, partition) { return false }
         guard let topic = topics[partition.topic] else { return true }
         guard case .validated(let rule, _) = topic.rule, lane.now < topic.approvalEnd else { return false }
         return topic.approved.cover(records.bytes, rule, decompressor)
@@ -180,8 +177,7 @@ final class ValidationGate: RecordGate {
     private func release(_ partition: TopicPartition, _ answers: [ProduceAnswer?]) {
         guard let batches = held[partition] else { return }
         for (batch, answer) in zip(batches, answers) {
-            let answer = batch.hasTimedOut() ? ProduceAnswer(.requestTimedOut) : answer
-            batch.done(gaps.settle(answer, for: batch.records, partition))
+            batch.done(batch.hasTimedOut() ? ProduceAnswer(.requestTimedOut) : answer)
         }
         held[partition]?.removeFirst(answers.count)
         if held[partition]?.isEmpty == false { beginCheck(of: partition) } else { held[partition] = nil }

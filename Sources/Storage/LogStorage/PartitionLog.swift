@@ -45,7 +45,7 @@ public final class PartitionLog {
     /// The manager that lists the log. It hears of new settings.
     weak var manager: LogManager?
 
-    private(set) var lane: LogLane
+    public private(set) var lane: LogLane
     let place: LogPlace
     let logger: Logger
     var segments: SegmentList

@@ -202,10 +202,10 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         var answer = ProduceAnswer(error, in: records)
         var followsGap = answer.error == .outOfOrderSequenceNumber
         if case .log(_, .producer(.unknownPredecessor)) = error, let batch = parts[index].sequences {
-            refused.noteUnknownPredecessor(of: batch, in: parts[index].partition)
+            refused.noteBeginning(batch, of: parts[index].partition)
             followsGap = true
         }
-        if followsGap, let earlier = parts[index].errorBefore {
+        if followsGap, let earlier = parts[index].errorBefore, RefusedBatches.passesOn(earlier) {
             answer = ProduceAnswer(
                 earlier, "the producer's previous batch has failed, and must be sent first")
         }
@@ -231,17 +231,25 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         owner.core.metrics.rackTraffic.add(
             records.byteCount, .produced, produce.options.rack, topic: leader.topicNumber)
         var appendOptions = appendOptions
-        appendOptions.mayFollowGap = false
-        if !refused.isEmpty, let batch = parts[index].sequences {
-            parts[index].errorBefore = refused.takeError(before: batch, of: parts[index].partition)
-            appendOptions.mayFollowGap =
-                refused.takeBeginning(at: batch, in: parts[index].partition)
-                && parts[index].errorBefore == nil
-        }
+        appendOptions.mayFollowGap = mayFollowGap(index, leader)
         if !awaitingRoom.contains(parts[index].partition), try store(records, index, leader, appendOptions) {
             return
         }
         awaitRoom(records, index, leader, appendOptions)
+    }
+
+    /// Whether the part may be the first batch of a producer that the log does not know, whatever its sequence
+    /// number. Also sets its `errorBefore`. See `RefusedBatches`.
+    @inline(__always)
+    private func mayFollowGap(_ index: Int, _ leader: LeaderReplica) -> Bool {
+        if !refused.isEmpty, let batch = parts[index].sequences {
+            let isRetry = refused.takeBeginning(batch, of: parts[index].partition)
+            parts[index].errorBefore = refused.takeError(before: batch, of: parts[index].partition)
+            if parts[index].errorBefore != nil { return false }
+            if isRetry { return true }
+        }
+        return produce.appendTime
+            >= leader.electionTime.adding(milliseconds: RefusedBatches.newLeaderMilliseconds)
     }
 
     @inline(never)

@@ -30,9 +30,10 @@ struct BatchSequences: Sendable {
 /// twice. Each failure covers the next batch once. So a producer that has really skipped a batch hears of the
 /// gap with its second attempt.
 ///
-/// **A producer that the log does not know begins at sequence number 0, or with a retry.** Its earlier batches
-/// may have failed on another lane or broker, and could never be written after this one. A client retries from
-/// its oldest open batch. So a batch that comes again, with no earlier one in between, has no predecessor.
+/// **A producer that the log does not know must not pass its own earlier batch,** which could never be written
+/// afterwards. So its batch is refused if the one before it has failed here. At a new leader it is also refused
+/// once, because that one may have failed on another lane or broker, and clients retry from their oldest batch
+/// (docs/decisions/0118-an-unknown-producer-begins-at-zero-or-with-a-retry.md).
 final class RefusedBatches {
     private struct Key: Hashable {
         let partition: TopicPartition
@@ -40,7 +41,7 @@ final class RefusedBatches {
         let producerEpoch: ProducerEpoch
         let sequence: SequenceNumber
 
-        init(_ partition: TopicPartition, _ batch: BatchSequences, _ sequence: SequenceNumber = .none) {
+        init(_ partition: TopicPartition, _ batch: BatchSequences, _ sequence: SequenceNumber) {
             self.partition = partition
             (producerID, producerEpoch) = (batch.producerID, batch.producerEpoch)
             self.sequence = sequence
@@ -56,8 +57,6 @@ final class RefusedBatches {
         private static var maximumCount: Int { 50_000 }
 
         var isEmpty: Bool { recent.isEmpty && older.isEmpty }
-
-        subscript(key: Key) -> Value? { recent[key] ?? older[key] }
 
         mutating func set(_ value: Value, for key: Key) {
             if recent.count >= Self.maximumCount { expire() }
@@ -76,8 +75,8 @@ final class RefusedBatches {
     private let lane: Lane
     /// By the first sequence number of the batch that follows the failed one.
     private var errors = Table<ErrorCode>() { didSet { noteChange() } }
-    /// For each unknown producer, the lowest sequence number with which it has tried to begin.
-    private var beginnings = Table<SequenceNumber>() { didSet { noteChange() } }
+    /// The batches that were refused as the first of an unknown producer, by their first sequence number.
+    private var beginnings = Table<Void>() { didSet { noteChange() } }
     /// Stored, so that an append need not load the tables.
     private(set) var isEmpty = true
     private var hasTimer = false
@@ -85,15 +84,21 @@ final class RefusedBatches {
     /// Clients give up on a request after 30 s by default.
     private static let lifetimeMilliseconds: Int64 = 30_000
 
+    /// For how long after its election a leader expects that batches have failed elsewhere. A request to the
+    /// former leader has timed out by then.
+    static let newLeaderMilliseconds = 2 * lifetimeMilliseconds
+
     init(_ lane: Lane) { self.lane = lane }
 
+    /// Whether the batch after one with this error gets the same error.
+    static func passesOn(_ error: ErrorCode) -> Bool {
+        // librdkafka does not repeat a corrupt batch.
+        error.isRetriable && error != .corruptMessage
+    }
+
     func note(_ batch: BatchSequences, of partition: TopicPartition, _ error: ErrorCode) {
-        // This batch, or the parts into which the client splits it, may have to be written first.
-        if beginnings[Key(partition, batch)] != batch.first { _ = takeBeginning(at: batch, in: partition) }
-        // librdkafka does not repeat a corrupt batch, and a batch with too few replicas leaves no gap.
-        guard error.isRetriable, error != .corruptMessage, error != .notEnoughReplicasAfterAppend else {
-            return
-        }
+        // This batch is in the log, and leaves no gap.
+        if error == .notEnoughReplicasAfterAppend { return }
         // The key would keep a name of any length in memory.
         guard LogLayout.isValidTopic(partition.topic) else { return }
         errors.set(error, for: Key(partition, batch, batch.next))
@@ -110,17 +115,13 @@ final class RefusedBatches {
     }
 
     /// Records that the log has refused a batch as the first of an unknown producer.
-    func noteUnknownPredecessor(of batch: BatchSequences, in partition: TopicPartition) {
-        let key = Key(partition, batch)
-        if beginnings[key].map(batch.first.isAtOrBefore) ?? true { beginnings.set(batch.first, for: key) }
+    func noteBeginning(_ batch: BatchSequences, of partition: TopicPartition) {
+        beginnings.set((), for: Key(partition, batch, batch.first))
     }
 
-    /// Forgets the producer's refused beginning, unless this batch comes after it.
-    /// - Returns: whether this batch is that beginning.
-    func takeBeginning(at batch: BatchSequences, in partition: TopicPartition) -> Bool {
-        let key = Key(partition, batch)
-        guard let first = beginnings[key], batch.first.isAtOrBefore(first) else { return false }
-        return beginnings.take(key) == batch.first
+    /// Returns and forgets whether the log has refused this batch as the first of an unknown producer.
+    func takeBeginning(_ batch: BatchSequences, of partition: TopicPartition) -> Bool {
+        beginnings.take(Key(partition, batch, batch.first)) != nil
     }
 
     private func noteChange() {

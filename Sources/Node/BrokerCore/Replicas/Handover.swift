@@ -26,8 +26,7 @@ internal import Transport
 ///
 /// Holding ends after `holdMilliseconds`, as the controller may have no other leader for a partition. Records
 /// for such a partition wait too: it has no leader once the broker may stop, and records that were appended
-/// but not acknowledged would be refused. An idempotent producer could not send them again after the
-/// restart, because only the last batch of each producer is known then.
+/// but not acknowledged would be refused.
 ///
 /// Records also wait here during the planned election of a single partition (`LeaderReplica.holdsAppends`).
 /// They are refused afterwards, and not forwarded.

@@ -7,12 +7,19 @@ internal import RecordFormat
 /// Kafka and dmq 0.6.0 take for a producer that has expired long ago, and skip. It differs from the entry of a
 /// producer in these fields:
 ///
-///     producerID    2^62 + 4 * the producer's ID + the distance from its last batch - 1
-///     timestamp     -1 - the batch's timestamp
+///     producerID    7 * 2^60 + 4 * the producer's key + the distance from its last batch - 1
+///     timestamp     -2^32 - the batch's timestamp
+///
+/// The key is the producer's ID, with bit 62 moved to bit 56: `dmq restore` makes up IDs from 2^62 on. A producer
+/// whose ID has any of the bits 56 to 61 has no key, and no earlier batches in a snapshot.
 ///
 /// docs/decisions/0117-snapshots-keep-all-batches-in-flight.md has the reasons.
 enum EarlierBatches {
-    private static let firstID: Int64 = 1 << 62
+    private static let firstID: Int64 = 7 << 60
+    /// Further before 1970 than any `producer.id.expiration.ms`, for a broker that does not know the time yet.
+    private static let timeOrigin: Int64 = -(1 << 32)
+    /// Keeps Kafka's subtraction of the timestamp from overflowing.
+    private static let maximumTimestamp: Int64 = 1 << 62
     private static let countPerProducer = ProducerEntry.retainedBatchCount - 1
 
     /// The entries to store after those of `producers`.
@@ -24,9 +31,10 @@ enum EarlierBatches {
             for distance in 1..<producer.batchCount {
                 guard let id = entryID(of: producer, distance), !taken.contains(id) else { break }
                 let batch = producer.batch(at: producer.batchCount - 1 - distance)
+                let timestamp = min(max(batch.timestamp.rawValue, 0), maximumTimestamp)
                 var entry = ProducerEntry(
                     producerID: id, producerEpoch: producer.producerEpoch,
-                    lastTimestamp: Timestamp(-1 - max(batch.timestamp.rawValue, 0)))
+                    lastTimestamp: Timestamp(timeOrigin - timestamp))
                 entry.retain(batch)
                 entries.append(entry)
             }
@@ -53,20 +61,24 @@ enum EarlierBatches {
             producer.retainEarlier(
                 AppendedBatch(
                     lastSequence: batch.lastSequence, lastOffset: batch.lastOffset,
-                    offsetDelta: batch.offsetDelta, timestamp: Timestamp(-1 - entry.lastTimestamp.rawValue)))
+                    offsetDelta: batch.offsetDelta,
+                    timestamp: Timestamp(timeOrigin - entry.lastTimestamp.rawValue)))
         }
         return producer
     }
 
     /// A real producer with such an entry would have expired.
     private static func isEarlierBatch(_ entry: ProducerEntry) -> Bool {
-        entry.producerID.rawValue >= firstID && entry.lastTimestamp.rawValue < 0
+        entry.producerID.rawValue >= firstID
+            && (timeOrigin - maximumTimestamp...timeOrigin).contains(entry.lastTimestamp.rawValue)
             && entry.currentTransactionFirstOffset == nil
     }
 
-    /// Nil for a producer ID of 2^60 or more, which no controller hands out.
     private static func entryID(of producer: ProducerEntry, _ distance: Int) -> ProducerID? {
-        let (id, count) = (producer.producerID.rawValue, Int64(countPerProducer))
-        return id < firstID / count ? ProducerID(firstID + count * id + Int64(distance - 1)) : nil
+        let id = producer.producerID.rawValue
+        let low = id & ~(1 << 62)
+        guard low < 1 << 56 else { return nil }
+        let key = id == low ? low : low + 1 << 56
+        return ProducerID(firstID + Int64(countPerProducer) * key + Int64(distance - 1))
     }
 }

@@ -52,7 +52,7 @@ extension ProducerStateError: CustomStringConvertible {
         case .unknownPredecessor(let producerID, let received):
             """
             producer \(producerID) is new here or has been idle, and begins with sequence \(received); \
-            the batch is accepted when it is sent again, after any earlier ones
+            send the batch again, after any earlier ones
             """
         case .missingSequence(let producerID, let received):
             "producer \(producerID) sent \(received) for a sequence; with a producer ID send 0 or more"
