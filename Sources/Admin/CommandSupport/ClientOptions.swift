@@ -2,7 +2,7 @@ import Base
 internal import ClusterRules
 internal import ClusterTools
 package import CommandLineKit
-package import DMQClient
+@_spi(Commands) package import DMQClient
 import RecordFormat
 import SystemIO
 internal import TextFormats
@@ -93,13 +93,7 @@ package enum ClientOptions {
         var configuration = try properties.configuration(
             bootstrapServers: choice.bootstrapServers,
             clientID: (hasID ? nil : properties.clientID) ?? command.text("client-id"))
-        let milliseconds = max(1, command.duration("timeout").wholeMilliseconds)
-        configuration.apiMilliseconds = milliseconds
-        configuration.requestMilliseconds = min(30_000, milliseconds)
-        configuration.connectMilliseconds = min(10_000, milliseconds)
-        // A command asks several times, and a broker may be silent each time.
-        configuration.unavailableMilliseconds = max(
-            1, min(configuration.unavailableMilliseconds, milliseconds / 3))
+        configuration.applyTimeout(of: command)
         if command.flag("verbose") {
             configuration.log = Logger(component: "client", minimumLevel: .debug, sink: StandardErrorLog())
         }
@@ -140,6 +134,19 @@ package enum ClientOptions {
             if !isClean, let finding = await Admin(client).lostMajority() { Terminal.complain(finding.line) }
             return isClean ? 0 : 1
         }
+    }
+}
+
+extension ClientConfiguration {
+    /// Repeats what may pass until the command's `--timeout`.
+    package mutating func applyTimeout(of command: ParsedCommand) {
+        let milliseconds = max(1, command.duration("timeout").wholeMilliseconds)
+        apiMilliseconds = milliseconds
+        requestMilliseconds = min(30_000, milliseconds)
+        connectMilliseconds = min(10_000, milliseconds)
+        // A command asks several times, and a broker may be silent each time.
+        unavailableMilliseconds = max(1, min(unavailableMilliseconds, milliseconds / 3))
+        leavesSilentBrokers = true
     }
 }
 

@@ -57,6 +57,9 @@ public struct ClientConfiguration: Sendable {
     /// Calls that concern several brokers or partitions give up unavailable ones after this time, if the
     /// others can be reached. Enough for an election, and for a broker that restarts quickly.
     public var unavailableMilliseconds: Int64 = 3_000
+    /// Whether requests are repeated when their broker has answered nothing for `unavailableMilliseconds`.
+    /// For commands, whose time for all attempts is no longer than the time-out of one.
+    @_spi(Commands) public var leavesSilentBrokers = false
     /// The first pause after a failure. It doubles with each further failure up to the longest, and varies by
     /// 20 %, so that clients do not reconnect all at once.
     public var backoffMilliseconds: Int64 = 100

@@ -129,7 +129,7 @@ struct MirrorRun {
         var configuration = try properties("old-source-config").configuration(
             bootstrapServers: address.split(separator: ",").map(String.init),
             clientID: command.text("client-id"))
-        configuration.apiMilliseconds = max(1, command.duration("timeout").wholeMilliseconds)
+        configuration.applyTimeout(of: command)
         let former = try Client(configuration)
         var reversal = MirrorReversal(
             mirror, status, former: MirrorControl(mirror.name, former), limit: command.duration("wait"))

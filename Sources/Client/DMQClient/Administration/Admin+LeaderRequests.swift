@@ -8,6 +8,7 @@ extension Admin {
 
     /// Brokers learn of a new leader at different times. These pauses outlast that.
     private static let leaderPauses: [Int64] = [20, 50, 100, 200, 400, 800, 1600]
+    private static let electionPause: Int64 = 250
 
     /// Sends a request that can be repeated to the leaders of partitions, and follows them if they change.
     func askLeaders<Value: Sendable>(
@@ -19,7 +20,11 @@ extension Admin {
         var results: PartitionResults<Value> = [:]
         var asked: [TopicPartition: Int32] = [:]
         var (open, pauses) = (partitions, Self.leaderPauses[...])
+        let deadline = monotonicTime.adding(
+            milliseconds: limits.milliseconds ?? client.configuration.apiMilliseconds)
         while !open.isEmpty {
+            // Whether a leader that has not answered can be replaced, which takes the time of an election.
+            var awaitsElection = false
             var topics: NameDictionary<Result<TopicDescription, ClientError>> = [:]
             do throws(ClientError) {
                 let names = NameSet(open.map(\.topic)).sorted()
@@ -33,10 +38,17 @@ extension Admin {
                 do throws(ClientError) {
                     guard let topic = topics[partition.topic] else { continue }
                     let leader = try Self.leader(of: partition, try topic.get())
-                    // A broker that has not answered has had its time.
+                    // A broker that has not answered has had its time, but another one may take over.
                     if asked.updateValue(leader, forKey: partition) == leader,
                         case .failure(let error)? = results[partition], error.code == nil
                     {
+                        let described = try topic.get().partitions.first {
+                            $0.partition == partition.partition
+                        }
+                        if error.isRetriable, described?.hasSuccessor == true {
+                            open.append(partition)
+                            awaitsElection = true
+                        }
                         continue
                     }
                     byLeader[leader, default: []].append(partition)
@@ -59,7 +71,8 @@ extension Admin {
                     if error.code != .requestTimedOut { open.append(partition) }
                 }
             }
-            guard !open.isEmpty, let pause = pauses.popFirst() else { break }
+            let hasTime = awaitsElection && monotonicTime.adding(milliseconds: Self.electionPause) < deadline
+            guard !open.isEmpty, let pause = hasTime ? Self.electionPause : pauses.popFirst() else { break }
             try await client.pause(milliseconds: pause)
         }
         return results

@@ -34,7 +34,7 @@ public struct Admin: Sendable {
         return copy
     }
 
-    private var monotonicTime: UInt64 { client.core.lane.timeSource.monotonicNanoseconds() }
+    var monotonicTime: UInt64 { client.core.lane.timeSource.monotonicNanoseconds() }
 
     private var millisecondsLeft: Int64? {
         guard let span else { return nil }

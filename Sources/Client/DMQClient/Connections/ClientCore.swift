@@ -44,6 +44,7 @@ final class ClientCore: @unchecked Sendable {
     /// Producers and consumers, which are closed with the client.
     private(set) var members: [ObjectIdentifier: any ClientMember] = [:]
     private var firstContact: FirstContact
+    private(set) lazy var silentBrokers = SilentBrokers(self)
     /// The latest failures to reach a broker, for the error of a request that gives up.
     private(set) var recentFailures: [String] = []
     /// Called whenever no connection can be made to a broker of the metadata.
@@ -92,6 +93,13 @@ final class ClientCore: @unchecked Sendable {
             metadata.brokerLost()
         }
         return made
+    }
+
+    /// A connection without a login, whose failures say nothing about the cluster.
+    func makeProbe(_ address: NodeAddress) -> NodeLink {
+        var settings = configuration.links
+        (settings.login, settings.connectMilliseconds) = (nil, 2 * configuration.unavailableMilliseconds)
+        return NodeLink(address, nodeID: nil, lane, settings, resolver, seed: random.next())
     }
 
     private func note(_ attempts: [String]) {
@@ -204,11 +212,14 @@ final class ClientCore: @unchecked Sendable {
     /// - Parameters:
     ///   - connectMilliseconds: the request fails if there is no connection after this time. Nil: it waits
     ///     for a connection as long as for the response.
+    ///   - isRepeatable: whether the caller sends the request again if its connection is lost. It then fails
+    ///     early if the broker is silent, see `SilentBrokers`.
     ///   - sent: called instead of `completion` if the request has no response.
     func send<Request: RequestMessage>(
         _ request: Request, to connection: NodeLink, versions: ClosedRange<Int16> = Request.versions,
         adapt: ((inout Request, Int16) -> Void)? = nil, pieces: [BufferSlice] = [],
-        milliseconds: Int64? = nil, connectMilliseconds: Int64? = nil, sent: (() -> Void)? = nil,
+        milliseconds: Int64? = nil, connectMilliseconds: Int64? = nil, isRepeatable: Bool = false,
+        sent: (() -> Void)? = nil,
         _ completion: @escaping (Result<Answer<Request.Response>, ClientError>) -> Void
     ) {
         if let connectMilliseconds, !connection.isReady {
@@ -219,11 +230,13 @@ final class ClientCore: @unchecked Sendable {
             }
         }
         let start = lane.now
+        let wait = isRepeatable && sent == nil ? silentBrokers.beginWait(on: connection) : nil
         connection.send(
             TypedExchange(
                 request, versions: versions, adapt: adapt, pieces: pieces,
                 milliseconds: milliseconds ?? configuration.requestMilliseconds, sent: sent
-            ) { [lane, observer = configuration.observer] result in
+            ) { [weak self, lane, observer = configuration.observer] result in
+                if let wait { self?.silentBrokers.endWait(wait) }
                 let result = result.mapError { ClientError($0) }
                 if let observer {
                     var error: ClientError?
@@ -270,6 +283,7 @@ final class ClientCore: @unchecked Sendable {
         spareConnections = []
         nodes = [:]
         bootstrapConnections = []
+        silentBrokers.close()
         metadata.close()
     }
 }

@@ -126,10 +126,13 @@ final class RepeatedCall<Request: RequestMessage> {
     }
 
     private func send(over connection: NodeLink, milliseconds: Int64, connectMilliseconds: Int64? = nil) {
+        // No other broker can replace one that the caller has named, so keep waiting for its connection.
+        var isRepeatable = true
+        if case .shared(.node) = route { isRepeatable = connection.isReady }
         core.send(
             request, to: connection, versions: versions, adapt: adapt,
             milliseconds: max(1, min(millisecondsLeft, milliseconds)),
-            connectMilliseconds: connectMilliseconds
+            connectMilliseconds: connectMilliseconds, isRepeatable: isRepeatable
         ) { [self] result in
             if isInterrupted { return completion(.failure(.closed)) }
             switch result {

@@ -65,7 +65,8 @@ extension Fetcher {
                     })
             })
         let (number, start) = (assignment, core.lane.now)
-        core.send(request, to: connection, versions: Self.epochVersions) { [weak self] result in
+        core.send(request, to: connection, versions: Self.epochVersions, isRepeatable: true) {
+            [weak self] result in
             guard let self, number == assignment else { return }
             for (partition, question) in questions {
                 // Without a position it was moved in the meantime, and a lookup is in flight.

@@ -208,7 +208,9 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         let hasIDs = !entries.values.contains { $0.topicID == .none }
         let newest: Int16 = hasIDs ? FetchRequest.versions.upperBound : 12
         let milliseconds = core.configuration.requestMilliseconds + configuration.waitMilliseconds
-        core.send(request, to: connection, versions: 4...newest, milliseconds: milliseconds) {
+        core.send(
+            request, to: connection, versions: 4...newest, milliseconds: milliseconds, isRepeatable: true
+        ) {
             [weak self] result in
             guard let self else { return }
             sources[node]?.isBusy = false

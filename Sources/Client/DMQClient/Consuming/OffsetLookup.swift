@@ -70,7 +70,7 @@ enum OffsetLookup {
         let versions = oldest...ListOffsetsRequest.versions.upperBound
         core.send(
             request, to: connection, versions: versions, milliseconds: milliseconds,
-            connectMilliseconds: connectMilliseconds
+            connectMilliseconds: connectMilliseconds, isRepeatable: true
         ) { result in
             switch result {
             case .failure(let error): completion(every(partitions, error))

@@ -135,7 +135,7 @@ final class OffsetSearch {
 
 extension PartitionDescription {
     /// Whether another in-sync replica can take over from the leader.
-    fileprivate var hasSuccessor: Bool { leader != nil && inSyncReplicas.contains { $0 != leader } }
+    var hasSuccessor: Bool { leader != nil && inSyncReplicas.contains { $0 != leader } }
 
     /// The error of a partition without a leader.
     func missingLeader(of topic: String) -> ClientError {

@@ -56,7 +56,8 @@ final class CoordinationCall {
         }
         self.link = link
         let left = Int64(clamping: (deadline - min(core.lane.now, deadline)) / 1_000_000)
-        core.send(request, to: link, milliseconds: max(1, min(left, attemptMilliseconds))) { [self] outcome in
+        core.send(request, to: link, milliseconds: max(1, min(left, attemptMilliseconds)), isRepeatable: true)
+        { [self] outcome in
             if isEnded { return }
             self.link = nil
             failed.insert(link.address)

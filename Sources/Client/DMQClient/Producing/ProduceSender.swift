@@ -285,9 +285,10 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             sent = { self.answered(batches, by: node, nil) }
         }
         // `self` is captured strongly, so that the batches are completed even if the producer is gone.
-        core.send(request, to: connection, versions: 3...newest, pieces: pieces, sent: sent) { result in
-            self.answered(batches, by: node, result)
-        }
+        core.send(
+            request, to: connection, versions: 3...newest, pieces: pieces,
+            isRepeatable: configuration.usesIdempotence || configuration.allowsDuplicates, sent: sent
+        ) { self.answered(batches, by: node, $0) }
     }
 
     // MARK: Responses
