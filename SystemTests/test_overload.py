@@ -1,7 +1,6 @@
 """2,000 fast, slow, throttled and stalled clients at one of three nodes, half of them with TLS."""
 
 import re
-import resource
 import socket
 import ssl
 import struct
@@ -19,6 +18,7 @@ from kafka.record import MemoryRecordsBuilder
 
 from clusters import NODES, WITHOUT_BALANCER, Cluster
 from harness import make_certificates, stores
+from process_limits import raise_file_limit
 from scripts.frames import text_field
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -137,8 +137,7 @@ def write_until(end, producer, topic, size):
 @pytest.mark.alone
 @pytest.mark.seconds(45)
 def test_nodes_stay_within_their_budget_and_serve_a_modest_client(system):
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    raise_file_limit()
     cluster = BudgetCluster(system)
     admin = AdminClient(cluster.client_settings)
     wait_for("all brokers", lambda: len(admin.list_topics().brokers) == len(NODES))
