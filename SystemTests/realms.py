@@ -198,14 +198,35 @@ class _Buffer(ctypes.Structure):
     _fields_ = (("length", ctypes.c_size_t), ("bytes", ctypes.c_void_p))
 
 
+class Initiator:
+    """The client's side of a login at a principal, as the user of kinit's cache.
+
+    It does not ask for mutual authentication, so the server answers the first token with its offer.
+    """
+
+    def __init__(self, server: str) -> None:
+        self._library = ctypes.CDLL("libgssapi_krb5.so.2")
+        self._context, name, token = ctypes.c_void_p(), ctypes.c_void_p(), _Buffer()
+        to = ctypes.byref
+        self._call("gss_import_name", _given(server.encode()), None, to(name))
+        arguments = (None, to(self._context), name, None, 0, 0, None, None, None, to(token), None, None)
+        self._call("gss_init_sec_context", *arguments)
+        self.first_token = ctypes.string_at(token.bytes, token.length)
+
+    def last_token(self, offer: bytes) -> bytes:
+        """Chooses no security layer."""
+        token = _Buffer()
+        self._call("gss_unwrap", self._context, _given(offer), ctypes.byref(token), None, None)
+        self._call("gss_wrap", self._context, 0, 0, _given(bytes([1, 0, 0, 0])), None, ctypes.byref(token))
+        return ctypes.string_at(token.bytes, token.length)
+
+    def _call(self, function: str, *arguments: object) -> None:
+        assert getattr(self._library, function)(ctypes.byref(ctypes.c_uint32()), *arguments) == 0
+
+
+def _given(data: bytes) -> object:
+    return ctypes.byref(_Buffer(len(data), ctypes.cast(ctypes.create_string_buffer(data), ctypes.c_void_p)))
+
+
 def first_token(server: str) -> bytes:
-    """The token with which the user of kinit's cache would begin a login at a principal."""
-    library = ctypes.CDLL("libgssapi_krb5.so.2")
-    minor, name, context, token = ctypes.c_uint32(), ctypes.c_void_p(), ctypes.c_void_p(), _Buffer()
-    text = ctypes.create_string_buffer(server.encode())
-    given = _Buffer(len(text.value), ctypes.addressof(text))
-    to = ctypes.byref
-    assert library.gss_import_name(to(minor), to(given), None, to(name)) == 0
-    arguments = (None, to(context), name, None, 0, 0, None, None, None, to(token), None, None)
-    assert library.gss_init_sec_context(to(minor), *arguments) == 0
-    return ctypes.string_at(token.bytes, token.length)
+    return Initiator(server).first_token

@@ -2,22 +2,24 @@
 
 import contextlib
 import fcntl
-import resource
 import select
 import signal
 import socket
 import struct
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from clusters import ALONE
 from harness import listener, make_certificates, stores
 from health_reports import codes, finding
+from process_limits import raise_file_limit
 from realms import (
     MODULE,
     REALM,
+    Initiator,
     KerberosCluster,
     Realm,
     client_properties,
@@ -26,7 +28,7 @@ from realms import (
     kcat_options,
     write_properties,
 )
-from scripts.frames import choose_mechanism, connect, send_token
+from scripts.frames import choose_mechanism, connect, request_on, send_token, text_field
 from scripts.waiting import eventually
 
 SERVICE = f"kafka/localhost@{REALM}"
@@ -215,6 +217,98 @@ def test_health_reports_a_lost_keytab(system, realm):
     eventually(lambda: "keytab-unusable" not in codes(system, broker.address))
 
 
+@pytest.mark.parametrize("has_handshake", [True, False])
+def test_tokens_without_requests_around_them_log_in(realm, node, has_handshake):
+    realm.kinit("alice", realm.add("alice"))
+    initiator = Initiator(SERVICE)
+    with connect(node.bootstrap) as peer, peer.makefile("rb") as frames:
+
+        def send(token):
+            peer.sendall(struct.pack(">i", len(token)) + token)
+
+        if has_handshake:
+            assert request_on(peer, 17, 0, text_field("GSSAPI"))[:2] == b"\0\0"
+        send(initiator.first_token)
+        send(initiator.last_token(frames.read(struct.unpack(">i", frames.read(4))[0])))
+        # The last token gets no answer, so the next frame is this response.
+        assert b"localhost" in request_on(peer, 3, 1, struct.pack(">i", 0))
+
+
+def test_a_listener_without_kerberos_names_a_token_without_a_handshake(system):
+    broker = system.broker(listener("SASL_PLAINTEXT"))
+    with connect(broker.address) as peer:
+        peer.sendall(struct.pack(">i", 20) + b"\x60\x82" + bytes(18))
+        assert peer.recv(1) == b""
+    assert "a Kerberos token without SaslHandshake" in broker.log.read_text()
+
+
+@pytest.mark.seconds(8)
+def test_clients_try_again_while_krb5_conf_is_rewritten(system, realm, monkeypatch):
+    file, good = realm.configuration(), realm.file.read_text()
+    with monkeypatch.context() as server:
+        server.setenv("KRB5_CONFIG", str(file))
+        broker = system.broker(
+            {
+                "listeners": "OPEN://127.0.0.1:0,CLIENTS://127.0.0.1:0",
+                "listener.security.protocol.map": "OPEN:PLAINTEXT,CLIENTS:SASL_PLAINTEXT",
+                "listener.name.clients.gssapi.sasl.jaas.config": entry(SERVICE, realm.add(SERVICE)),
+            }
+        )
+    node = SimpleNamespace(bootstrap=broker.addresses[1])
+    realm.kinit("alice", realm.add("alice"))
+    for text in (f"includedir {realm.folder}/absent\n{good}", good[: good.index("]")], ""):
+        file.write_text(text)
+        assert present(node, first_token(SERVICE)) is None
+    eventually(lambda: "no default_realm" in str(finding(system, broker.address, "keytab-unusable")))
+    file.write_text(good)
+    eventually(lambda: present(node, first_token(SERVICE)) == "")
+
+
+def test_rc4_needs_allow_weak_crypto(system, realm, monkeypatch):
+    keytab = realm.add(SERVICE)
+    for name, cipher in (("ticket", "arcfour-hmac"), ("session", "aes128-cts")):
+        realm.run("kadmin.local", "addprinc", "-randkey", f"{name}/localhost")
+        realm.run("kadmin.local", "ktadd", "-k", keytab, "-e", f"{cipher}:normal", f"{name}/localhost")
+    realm.run("kadmin.local", "setstr", "ticket/localhost", "session_enctypes", "aes128-cts")
+    realm.run("kadmin.local", "setstr", "session/localhost", "session_enctypes", "arcfour-hmac")
+    weak = realm.configuration("allow_weak_crypto = true\nallow_rc4 = true")
+    realm.stop()
+    realm.variables["KRB5_CONFIG"] = str(weak)
+    realm.start()
+    realm.kinit("alice", realm.add("alice"))
+    settings = listener("SASL_PLAINTEXT") | {
+        "listener.name.clients.gssapi.sasl.jaas.config": entry("*", keytab)
+    }
+    strict = SimpleNamespace(bootstrap=system.broker(settings).address)
+    monkeypatch.setenv("KRB5_CONFIG", str(weak))
+    lenient = SimpleNamespace(bootstrap=system.broker(settings).address)
+    assert present(strict, first_token(SERVICE)) == ""
+    for server in ("ticket/localhost", "session/localhost"):
+        assert "weak cipher such as RC4" in present(strict, first_token(server))
+        assert present(lenient, first_token(server)) == ""
+
+
+def test_a_jaas_file_is_read_as_java_reads_it(system, realm, monkeypatch):
+    jaas = system.new_path("jaas file.conf")
+    options = f'useKeyTab=true "keyTab"="{realm.add(SERVICE)}" principal=*'
+    jaas.write_text(f'"clients.KafkaServer" {{ "{MODULE}" "required" {options}; }};')
+    realm.kinit("alice", realm.add("alice"))
+    for url in (jaas.as_uri(), jaas.as_uri().replace("file://", "file:")):
+        monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={url}")
+        broker = system.broker(listener("SASL_PLAINTEXT"))
+        assert present(SimpleNamespace(bootstrap=broker.address), first_token(SERVICE)) == ""
+
+
+def test_the_check_says_that_a_listener_for_kerberos_takes_passwords(system, realm):
+    login = {"listener.name.clients.gssapi.sasl.jaas.config": entry(SERVICE, realm.add(SERVICE))}
+    options = [f"--set={key}={value}" for key, value in (listener("SASL_PLAINTEXT") | login).items()]
+    command = [system.dmq, "server", "--check", "--data-dir", system.new_path("data"), *options]
+    remedy = "listener.name.clients.sasl.enabled.mechanisms=GSSAPI"
+    checked = system.run(*command)
+    assert checked.status == 0 and f"SCRAM there; to refuse them, set {remedy}" in checked.output
+    assert "SCRAM there" not in system.run(*command, "--set", remedy).output
+
+
 def test_settings_that_cannot_work_stop_the_start(system, realm):
     keytab, key = realm.add("kafka/localhost"), "listener.name.clients.gssapi.sasl.jaas.config"
     damaged = system.new_path("keytab")
@@ -281,8 +375,7 @@ def present_at_once(node, tokens, stack):
 @pytest.mark.seconds(10)
 def test_logins_beyond_the_limit_are_closed_while_the_keytab_hangs(realm):
     node = KerberosCluster(realm, {**ALONE, "dmq.login.timeout.ms": 300_000}, voters=1)
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    raise_file_limit()
     realm.kinit("alice", realm.add("alice"))
     tokens = [first_token(SERVICE) for _ in range(2100)]
     with contextlib.ExitStack() as stack, open(node.keytab, "r+b") as keytab:

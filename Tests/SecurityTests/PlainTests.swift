@@ -58,7 +58,7 @@ struct PlainTests {
         arguments: [
             "", ";", "M", "M required", "M needed x=\"secret\";", "M required x;", "M required x=;",
             "M required x=\"secret;", "M required x=\"secret\"; N required;", "M required /* x",
-            "M required x=\"secret\" \"y\"=\"z\";",
+            "M required x=my secret==;",
         ])
     func malformedConfiguration(text: String) {
         do throws(JAASError) {

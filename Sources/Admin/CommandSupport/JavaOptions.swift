@@ -1,6 +1,7 @@
 package import DMQClient
 package import Security
 import SystemIO
+internal import TextFormats
 
 /// The files for logins that `KAFKA_OPTS` names. Kafka's scripts pass that variable to Java.
 package struct JavaOptions {
@@ -23,7 +24,18 @@ package struct JavaOptions {
         }
     }
 
-    package var loginFilePath: String? { value(of: "java.security.auth.login.config") }
+    /// Java takes a path or a URL for the JAAS file.
+    package var loginFilePath: String? {
+        value(of: "java.security.auth.login.config").map { text in
+            guard
+                let prefix = ["file://localhost", "file://", "file:"].first(
+                    where: text.lowercased().hasPrefix)
+            else { return text }
+            let path = String(text.dropFirst(prefix.count))
+            return PercentText.decode(path) ?? path
+        }
+    }
+
     private var kerberosFilePath: String? { value(of: "java.security.krb5.conf") }
 
     /// Java can do without a krb5.conf, and MIT's library cannot.

@@ -8,6 +8,7 @@
 typedef struct dmq_krb5_context *dmq_krb5_context;
 typedef struct dmq_krb5_cache *dmq_krb5_cache;
 typedef struct dmq_krb5_keytab *dmq_krb5_keytab;
+typedef struct dmq_krb5_profile *dmq_krb5_profile;
 typedef struct dmq_gss_name *dmq_gss_name;
 typedef struct dmq_gss_credential *dmq_gss_credential;
 typedef struct dmq_gss_context *dmq_gss_context;
@@ -62,6 +63,9 @@ enum {
     F(const char *, krb5_get_error_message, dmq_krb5_context, int32_t) \
     F(void, krb5_free_error_message, dmq_krb5_context, const char *) \
     F(void, krb5_free_string, dmq_krb5_context, char *) \
+    F(int32_t, krb5_get_profile, dmq_krb5_context, dmq_krb5_profile *) \
+    F(long, profile_get_boolean, dmq_krb5_profile, const char *, const char *, const char *, int, int *) \
+    F(void, profile_release, dmq_krb5_profile) \
     F(int32_t, krb5_timeofday, dmq_krb5_context, uint32_t *) \
     F(int32_t, krb5_get_default_realm, dmq_krb5_context, char **) \
     F(int32_t, krb5_get_host_realm, dmq_krb5_context, const char *, char ***) \

@@ -5,12 +5,12 @@ extension Finding.Code {
 
 /// Findings about a node's keytabs and tickets.
 extension Finding {
-    /// A keytab that was usable at the node's start no longer is.
+    /// A listener cannot check tickets, because of its keytab or krb5.conf.
     public static func ofKeytab(listener: String, node: Int32, reason: String) -> Finding {
         Finding(
             .keytabUnusable, .broken, .broker,
             "new logins with Kerberos fail on listener \(listener) of node \(node): \(reason)",
-            remedy: "put the keytab back; the node needs no restart", nodes: [node])
+            remedy: "put the keytab or krb5.conf back; the node needs no restart", nodes: [node])
     }
 
     /// Open connections go on, but one that ends after its ticket cannot be opened again.

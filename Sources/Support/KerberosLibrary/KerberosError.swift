@@ -15,9 +15,13 @@ public struct KerberosError: Error, Hashable, Sendable, CustomStringConvertible 
         /// The KDC does not know the service, or a ticket is for another one.
         case service
         case realm
+        /// A ticket has a cipher that krb5.conf does not allow.
+        case cipher
         case unreachableKDC
         /// The operating system has failed, as with a file that is missing or a full disk.
         case system
+        /// krb5.conf cannot be read or lacks the default realm, as while it is being rewritten.
+        case configuration
         case other
     }
 
@@ -42,11 +46,14 @@ public struct KerberosError: Error, Hashable, Sendable, CustomStringConvertible 
 
     /// The library's codes count from here. The first 128 are the errors of RFC 4120, section 7.5.9.
     private static let firstCode: Int32 = -1_765_328_384
+    /// The errors of the library's reader of krb5.conf.
+    private static let profileCodes: Range<Int32> = -1_429_577_728 ..< -1_429_577_472
     /// KRB5_KT_END.
     static let endOfKeytab = firstCode + 182
 
     private static func cause(of code: Int32) -> Cause {
         if (1..<4096).contains(code) { return .system }
+        if profileCodes.contains(code) { return .configuration }
         switch code &- firstCode {
         // KRB_AP_ERR_SKEW, KRB5_KDCREP_SKEW, KDC_ERR_NEVER_VALID
         case 37, 148, 11: return .clock
@@ -63,9 +70,10 @@ public struct KerberosError: Error, Hashable, Sendable, CustomStringConvertible 
         case 1, 6, 18, 23: return .client
         // KDC_ERR_S_PRINCIPAL_UNKNOWN, KRB_AP_ERR_NOT_US
         case 7, 35: return .service
-        // KRB5KRB_AP_ERR_ILL_CR_TKT, KDC_ERR_WRONG_REALM, KRB5_KDCREP_MODIFIED, KRB5_REALM_UNKNOWN,
-        // KRB5_CONFIG_NODEFREALM
-        case 43, 68, 147, 154, 224: return .realm
+        // KRB5KRB_AP_ERR_ILL_CR_TKT, KDC_ERR_WRONG_REALM, KRB5_KDCREP_MODIFIED, KRB5_REALM_UNKNOWN
+        case 43, 68, 147, 154: return .realm
+        // KRB5_CONFIG_CANTOPEN, KRB5_CONFIG_BADFORMAT, KRB5_CONFIG_NODEFREALM
+        case 135, 136, 224: return .configuration
         // KDC_ERR_SVC_UNAVAILABLE, KRB5_KDC_UNREACH, KRB5_REALM_CANT_RESOLVE
         case 29, 156, 220: return .unreachableKDC
         default: return .other
@@ -78,7 +86,8 @@ public struct KerberosError: Error, Hashable, Sendable, CustomStringConvertible 
         case .key: "compare the key versions that klist -k and kvno show, and export the keytab again"
         case .service: "clients ask for the principal SERVICE/HOST, with the host in advertised.listeners"
         case .realm: "check the realm, with its capitals, in the principal and in krb5.conf"
-        case .expired, .replay, .client, .unreachableKDC, .system, .other: nil
+        case .configuration: "check krb5.conf, its default_realm and the files that it includes"
+        case .expired, .replay, .cipher, .client, .unreachableKDC, .system, .other: nil
         }
     }
 }

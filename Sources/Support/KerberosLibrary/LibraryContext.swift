@@ -21,13 +21,27 @@ final class LibraryContext {
         }
         var made: dmq_krb5_context?
         let code = library.krb5_init_context(&made)
-        guard code == 0, let made else { throw Self.error(code, nil).during("krb5.conf cannot be read") }
+        guard code == 0, let made else {
+            throw KerberosError(.configuration, "krb5.conf cannot be read: \(Self.error(code, nil))")
+        }
         handle = made
     }
 
     deinit {
         for cleanUp in cleanUps.reversed() { cleanUp(handle) }
         library.krb5_free_context(handle)
+    }
+
+    /// `default_realm` of krb5.conf; nil if it has none.
+    var defaultRealm: String? { try? text { library.krb5_get_default_realm($0, &$1) } }
+
+    /// `allow_weak_crypto` of krb5.conf.
+    var allowsWeakCiphers: Bool {
+        var (profile, value): (dmq_krb5_profile?, Int32) = (nil, 0)
+        guard library.krb5_get_profile(handle, &profile) == 0 else { return false }
+        defer { library.profile_release(profile) }
+        return library.profile_get_boolean(profile, "libdefaults", "allow_weak_crypto", nil, 0, &value) == 0
+            && value != 0
     }
 
     /// A name for a keytab or a ticket cache in the memory of this process.

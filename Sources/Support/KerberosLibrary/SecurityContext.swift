@@ -68,14 +68,30 @@ public final class SecurityContext: @unchecked Sendable {
             } catch {
                 throw KerberosError(.system, error.description)
             }
-            let realm = try? context.text { library.krb5_get_default_realm($0, &$1) }
+            let realm = context.defaultRealm
+            let accepted: Acceptance
             do throws(KerberosError) {
-                return try accept(token, keys: keys, replayCache: nil, defaultRealm: realm)
+                accepted = try accept(token, keys: keys, replayCache: nil, defaultRealm: realm)
             } catch {
                 guard error.cause == .system, let replayCacheInMemory else { throw error }
-                return try accept(token, keys: keys, replayCache: replayCacheInMemory, defaultRealm: realm)
+                accepted = try accept(
+                    token, keys: keys, replayCache: replayCacheInMemory, defaultRealm: realm)
             }
+            // MIT's library accepts RC4 and triple DES by default. Java needs allow_weak_crypto for them.
+            guard InitialToken.hasStrongCiphers(token) || context.allowsWeakCiphers else {
+                // A krb5.conf without a default realm may be an empty one that is being rewritten.
+                throw KerberosError(
+                    realm == nil ? .configuration : .cipher,
+                    "the ticket of \(accepted.client) has a weak cipher such as RC4; give the principals "
+                        + "keys for AES, or set allow_weak_crypto = true in krb5.conf")
+            }
+            return accepted
         }
+    }
+
+    /// `default_realm` of krb5.conf; nil if it has none. Reads files.
+    public static func defaultRealm() throws(KerberosError) -> String? {
+        try LibraryContext.using { context throws(KerberosError) in context.defaultRealm }
     }
 
     private static func accept(

@@ -50,7 +50,8 @@ public struct KerberosClient: SaslClient {
         } catch {
             // A ticket may end between its choice and its use.
             let hasEnded = error.cause == .expired && discardTicket()
-            throw SaslFailure(temporary: error.cause == .unreachableKDC || hasEnded, error.description)
+            let isTemporary = [.unreachableKDC, .configuration].contains(error.cause) || hasEnded
+            throw SaslFailure(temporary: isTemporary, error.description)
         }
     }
 

@@ -93,6 +93,10 @@ public struct KerberosNameRules: Sendable {
         return result
     }
 
+    /// Whether one of the rules is DEFAULT, which needs the default realm.
+    var hasDefault: Bool { rules.contains { $0 == nil } }
+    var hasOnlyDefault: Bool { hasDefault && rules.allSatisfy { $0 == nil } }
+
     /// The user for `NAME@REALM` or `NAME/HOST@REALM`.
     public func user(for principal: String, defaultRealm: String?) throws(Failure) -> Principal {
         let halves = Self.split(principal, at: "@")
@@ -112,7 +116,6 @@ public struct KerberosNameRules: Sendable {
             }
             return Principal(name: name)
         }
-        let hasDefault = rules.contains { $0 == nil }
         let hint = defaultRealm.map { "is only for the realm \($0)" } ?? "needs default_realm in krb5.conf"
         throw Failure("no rule applies to \(principal)" + (hasDefault ? ", and DEFAULT \(hint)" : ""))
     }

@@ -14,6 +14,14 @@ public final class KerberosAcceptor: Sendable {
         self.rules = rules
     }
 
+    /// Throws if no client can log in, because of the keytab or of krb5.conf. Reads files: not for lanes.
+    public func check() throws(KerberosError) {
+        try keytab.check()
+        if rules.hasOnlyDefault, try SecurityContext.defaultRealm() == nil {
+            throw KerberosError(.configuration, "krb5.conf has no default_realm, so no principal gets a name")
+        }
+    }
+
     /// Checks a client's first token. Reads and writes files: not for lanes.
     /// - Returns: the server's side of the login, which expects that token once more, and answers it.
     public func server(for token: [UInt8]) -> KerberosServer {
@@ -28,7 +36,11 @@ public final class KerberosAcceptor: Sendable {
             return KerberosServer(.checked(accepted.context, user, answer: accepted.answer))
         } catch {
             let reason = "sasl.kerberos.principal.to.local.rules: \(error)"
-            return KerberosServer(.failed(SaslFailure(reason, message: "Authentication failed: \(reason)")))
+            // The default realm is missing while a tool rewrites krb5.conf.
+            let isTemporary = accepted.defaultRealm == nil && rules.hasDefault
+            return KerberosServer(
+                .failed(
+                    SaslFailure(temporary: isTemporary, reason, message: "Authentication failed: \(reason)")))
         }
     }
 
@@ -44,11 +56,14 @@ public final class KerberosAcceptor: Sendable {
             case .service: "the ticket is for a principal or a realm other than the node's"
             case .realm: "the ticket has come through a realm that the node does not trust"
             case .system: "the node cannot use its keytab; see its log"
+            case .configuration: "the node cannot use its krb5.conf; see its log"
+            case .cipher: "the ticket has a weak cipher such as RC4; the principals need keys for AES"
             case .client, .unreachableKDC, .other: nil
             }
         // As in Kafka, clients try again after a replay, which may be a false alarm, and an early ticket.
         return SaslFailure(
-            temporary: [.replay, .notYetValid, .system].contains(error.cause), error.description,
+            temporary: [.replay, .notYetValid, .system, .configuration].contains(error.cause),
+            error.description,
             message: cause.map { "Authentication failed: \($0)" })
     }
 }

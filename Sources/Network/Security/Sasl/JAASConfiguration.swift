@@ -3,10 +3,11 @@
 //   org.apache.kafka.common.security.plain.PlainLoginModule required
 //       username="admin" password="secret" user_alice="wonder";
 //
-// a class, a flag (`required`), options, and a semicolon. Values are words or stand in quotes, in which a
-// backslash escapes the next character as in Java. Comments are those of Java. Kafka allows one module.
+// a class, a flag (`required`), options, and a semicolon. Names and values are words or stand in quotes, in
+// which a backslash escapes the next character as in Java. Comments are those of Java. Kafka allows one
+// module.
 
-/// Why text is no login configuration. Never contains a value, which may be a password.
+/// Why text is no login configuration. Never repeats a part of the text, which may be a password.
 public struct JAASError: Error, Hashable, Sendable, CustomStringConvertible {
     public let description: String
 
@@ -34,7 +35,7 @@ public struct JAASConfiguration: Hashable, Sendable {
         var sections: [String: [JAASConfiguration]] = [:]
         do throws(JAASError) {
             while let token = try tokens.next() {
-                guard case .word(let name) = token, try tokens.skip("{") else {
+                guard case .text(let name) = token, try tokens.skip("{") else {
                     throw JAASError("a section must begin with its name and {")
                 }
                 if sections[name] != nil { throw JAASError("a section is repeated") }
@@ -53,41 +54,42 @@ public struct JAASConfiguration: Hashable, Sendable {
     public static func text(module: String, options: [(key: String, value: String)]) -> String {
         var text = "\(module) required"
         for (name, value) in options {
-            text += " \(name)=\""
-            for scalar in value.unicodeScalars {
-                switch scalar {
-                case "\n": text += "\\n"
-                case "\r": text += "\\r"
-                case "\"", "\\": text += "\\\(scalar)"
-                default: text.unicodeScalars.append(scalar)
-                }
-            }
-            text += "\""
+            let isWord = !name.isEmpty && name.unicodeScalars.allSatisfy(JAASTokens.isWordPart)
+            text += " \(isWord ? name : quoted(name))=\(quoted(value))"
         }
         return text + ";"
     }
 
+    private static func quoted(_ value: String) -> String {
+        var text = "\""
+        for scalar in value.unicodeScalars {
+            switch scalar {
+            case "\n": text += "\\n"
+            case "\r": text += "\\r"
+            case "\"", "\\": text += "\\\(scalar)"
+            default: text.unicodeScalars.append(scalar)
+            }
+        }
+        return text + "\""
+    }
+
     private init(_ tokens: inout JAASTokens) throws(JAASError) {
-        guard case .word(let module)? = try tokens.next() else {
+        guard case .text(let module)? = try tokens.next() else {
             throw JAASError("it must begin with the name of a login module")
         }
-        guard case .word(let flag)? = try tokens.next(),
+        guard case .text(let flag)? = try tokens.next(),
             ["required", "requisite", "sufficient", "optional"].contains(flag.lowercased())
         else { throw JAASError("behind the login module must stand: required") }
         var options: [String: String] = [:]
-        while true {
+        for number in 1... {
             guard let token = try tokens.next() else { throw JAASError("it must end with a semicolon") }
             if token == .symbol(";") { break }
-            guard case .word(let name) = token, try tokens.next() == .symbol("=") else {
-                throw JAASError("options must be written as NAME=\"VALUE\"")
-            }
-            switch try tokens.next() {
-            case .word(let value), .quoted(let value):
-                options[name] = value
-                if name.hasPrefix(Self.userPrefix) {
-                    users[String(decoding: name.utf8.dropFirst(Self.userPrefix.count), as: UTF8.self)] = value
-                }
-            case .symbol, nil: throw JAASError("the option \(name) has no value")
+            guard case .text(let name) = token, try tokens.next() == .symbol("="),
+                case .text(let value)? = try tokens.next()
+            else { throw JAASError("option number \(number) must be written as NAME=\"VALUE\"") }
+            options[name] = value
+            if name.hasPrefix(Self.userPrefix) {
+                users[String(decoding: name.utf8.dropFirst(Self.userPrefix.count), as: UTF8.self)] = value
             }
         }
         self.module = module
@@ -113,8 +115,8 @@ public struct JAASConfiguration: Hashable, Sendable {
 
 private struct JAASTokens {
     enum Token: Equatable {
-        case word(String)
-        case quoted(String)
+        /// A word, or the text between quotes.
+        case text(String)
         case symbol(Character)
     }
 
@@ -127,7 +129,7 @@ private struct JAASTokens {
         guard let first = rest.first else { return nil }
         if first == "\"" || first == "'" {
             rest.removeFirst()
-            return .quoted(try takeQuoted(until: first))
+            return .text(try takeQuoted(until: first))
         }
         if !Self.isWordPart(first) {
             rest.removeFirst()
@@ -135,7 +137,7 @@ private struct JAASTokens {
         }
         let word = rest.prefix(while: Self.isWordPart)
         rest = rest[word.endIndex...]
-        return .word(String(word))
+        return .text(String(word))
     }
 
     /// Consumes the next token if it is `symbol`.
@@ -151,9 +153,9 @@ private struct JAASTokens {
         1 + text.unicodeScalars[..<rest.startIndex].dropLast().count { $0 == "\n" }
     }
 
-    private static func isWordPart(_ scalar: Unicode.Scalar) -> Bool {
+    static func isWordPart(_ scalar: Unicode.Scalar) -> Bool {
         scalar.properties.isAlphabetic || ("0"..."9").contains(scalar)
-            || "._-$".unicodeScalars.contains(scalar)
+            || "._-$*".unicodeScalars.contains(scalar)
             || scalar.value >= 0xA0
     }
 

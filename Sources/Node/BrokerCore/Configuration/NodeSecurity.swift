@@ -22,6 +22,8 @@ public struct NodeSecurity: Sendable {
     package let unusedOptions: [String: String]
     /// Faults with which the node starts, although logins will fail; each as a sentence.
     public let mistakes: [String]
+    /// Where the settings let more clients in than they would in Kafka; each as a sentence.
+    public let notes: [String]
     /// For connections to controllers; nil for plain text.
     public var controllerTLS: TLSKeys? { tls.controllers }
 
@@ -63,7 +65,7 @@ public struct NodeSecurity: Sendable {
         var tlsReader = NodeTLSReader(settings: settings)
         tlsReader.read(plan, controllerName: controllerName)
         tls = tlsReader.result
-        (unusedOptions, mistakes) = (reader.unusedOptions, reader.mistakes)
+        (unusedOptions, mistakes, notes) = (reader.unusedOptions, reader.mistakes, reader.notes)
         let errors = reader.errors + tlsReader.errors
         if !errors.isEmpty { throw SettingErrors(errors: errors) }
     }
@@ -81,6 +83,7 @@ struct NodeSecurityReader {
     var errors: [SettingError] = []
     var unusedOptions: [String: String] = [:]
     var mistakes: [String] = []
+    var notes: [String] = []
 
     private static let served = LoginMechanism.allCases.map(\.name).joined(separator: ", ")
 
@@ -120,7 +123,10 @@ struct NodeSecurityReader {
         }
         let tokens = mechanisms.contains(.bearer) ? tokens(name, isRequired: true) : nil
         let kerberos = mechanisms.contains(.kerberos) ? acceptor(name) : impliedAcceptor(name)
-        if kerberos != nil, !mechanisms.contains(.kerberos) { mechanisms.insert(.kerberos, at: 0) }
+        if kerberos != nil, !mechanisms.contains(.kerberos) {
+            mechanisms.insert(.kerberos, at: 0)
+            notes.append(BrokerSettings.passwordsBesideKerberos(listener: name))
+        }
         var milliseconds: [LoginMechanism: Int64] = [:]
         for mechanism in mechanisms {
             milliseconds[mechanism] = settings.read(

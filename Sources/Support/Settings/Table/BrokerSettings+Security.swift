@@ -29,6 +29,13 @@ extension BrokerSettings {
         "sasl.mechanism.controller.protocol", default: "SCRAM-SHA-256",
         meaning: "the SASL mechanism with which this node authenticates to controllers")
 
+    /// Says how a listener differs from Kafka's if no setting names its mechanisms, and how to close it.
+    public static func passwordsBesideKerberos(listener: String) -> String {
+        "listener \(listener) takes only Kerberos in Kafka, but dmq also takes the passwords of SCRAM"
+            + " there; to refuse them, set "
+            + "\(ListenerSetting.name(saslMechanisms.name, listener: listener))=GSSAPI"
+    }
+
     static let security = SettingFamily(
         title: "Authentication",
         introduction: """

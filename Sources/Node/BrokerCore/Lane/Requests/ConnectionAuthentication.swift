@@ -12,7 +12,8 @@ internal import Security
 /// | authenticated | serve | begin, if the session may be renewed, else serve | serve | serve |
 /// | ended | close | close | close | close |
 ///
-/// After version 0 of SaslHandshake the tokens come as frames without a request around them.
+/// After version 0 of SaslHandshake the tokens come as frames without a request around them. So do those of
+/// a client that begins with a Kerberos token instead of a handshake.
 final class ConnectionAuthentication {
     enum Phase: CaseIterable {
         case connected, versionsKnown, exchanging, exchangingFrames, authenticated, ended
@@ -114,6 +115,17 @@ final class ConnectionAuthentication {
         phase = version == 0 ? .exchangingFrames : .exchanging
         return true
     }
+
+    /// Whether a frame before any handshake is the first token of GSSAPI. No API key begins with its tag.
+    func isTicketWithoutHandshake(_ frame: RawSpan) -> Bool {
+        (phase == .connected || phase == .versionsKnown) && !frame.isEmpty
+            && frame.unsafeLoad(as: UInt8.self) == Self.initialTokenTag
+    }
+
+    /// RFC 2743, section 3.1.
+    private static let initialTokenTag: UInt8 = 0x60
+
+    var usesKerberos: Bool { mechanism == .kerberos }
 
     var mechanismNames: [String] { listener.mechanisms.map(\.name) }
 

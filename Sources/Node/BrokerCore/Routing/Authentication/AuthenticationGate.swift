@@ -35,6 +35,10 @@ package final class AuthenticationGate {
             close(ticket, "a request of \(frame.byteCount) bytes before authentication")
             return false
         }
+        if authentication.isTicketWithoutHandshake(frame.bytes), !beginKerberos(ticket, state, authentication)
+        {
+            return false
+        }
         if authentication.phase == .exchangingFrames {
             let token = [UInt8](copying: frame.bytes)
             afterPreparing(for: token, ticket, authentication) { [self] in
@@ -82,11 +86,31 @@ package final class AuthenticationGate {
         try parsed.decode(Request.self, from: frame.bytes, maximumElementCount: Self.elementCount)
     }
 
+    /// Begins a login whose first frame is a Kerberos token, as Kafka does before version 4.
+    /// - Returns: false if the connection is closed.
+    private func beginKerberos(
+        _ ticket: ResponseTicket, _ state: ConnectionState, _ authentication: ConnectionAuthentication
+    ) -> Bool {
+        guard shared.limiter.admits(state.caller.host) else {
+            close(ticket, Self.tooManyFailures)
+            return false
+        }
+        let isOffered = authentication.begin(LoginMechanism.kerberos.name, version: 0, now: now) { _, _ in
+            KerberosServer.unchecked
+        }
+        if !isOffered {
+            close(ticket, "a Kerberos token without SaslHandshake, and the listener has no GSSAPI")
+        }
+        return isOffered
+    }
+
+    private static let tooManyFailures = "too many failed logins from this address"
+
     private func begin(
         _ request: SaslHandshakeRequest, _ context: RequestContext, _ authentication: ConnectionAuthentication
     ) {
         guard shared.limiter.admits(context.caller.host) else {
-            return close(context.ticket, "too many failed logins from this address")
+            return close(context.ticket, Self.tooManyFailures)
         }
         let (users, core) = (shared.users, broker.core)
         let clock = core.lane.timeSource
@@ -229,6 +253,10 @@ package final class AuthenticationGate {
         do throws(SaslFailure) {
             let answer = try authentication.evaluateToken(token, now: now)
             if answer.milliseconds != nil { state.noteAuthentication(ticket.connection) }
+            // With GSSAPI the last token is the client's, which would take a further frame for a response.
+            if answer.milliseconds != nil, authentication.usesKerberos {
+                return ticket.completeWithoutResponse()
+            }
             ticket.complete(copying: answer.token.span.bytes)
         } catch {
             fail(ticket, error) {

@@ -4,8 +4,8 @@ internal import KerberosLibrary
 internal import Security
 internal import Transport
 
-/// Reports keytabs that can no longer be used, and tickets that are not renewed. Open connections hide both
-/// until a node restarts. On the first lane.
+/// Reports a keytab or a krb5.conf that cannot be used, and tickets that are not renewed. Open connections
+/// hide these until a node restarts. On the first lane.
 package final class KerberosWatch {
     private let core: LaneCore
     private let workers: LoginWorkers
@@ -31,7 +31,7 @@ package final class KerberosWatch {
         let (findings, node) = (core.findings, core.nodeID)
         let check: @Sendable () -> Void = {
             do throws(KerberosError) {
-                try acceptor.keytab.check()
+                try acceptor.check()
                 findings.withdraw(.keytabUnusable, key: listener)
             } catch {
                 findings.report(.ofKeytab(listener: listener, node: node, reason: "\(error)"), key: listener)
