@@ -162,7 +162,7 @@ def test_variables_of_kubernetes_the_jvm_and_clients_are_not_mentioned(system):
             f"{service}_SERVICE_PORT_CLIENTS": 9092,
         }
     assert (
-        check(system, variables | {"KAFKA_TOPIC_OF_MY_APPLICATION": "a"}).output == "the settings are valid\n"
+        check(system, variables | {"KAFKA_TOPIC_OF_MY_APPLICATION": "a"}).output == check(system, {}).output
     )
     output = check(system, variables | {"KAFKA_NUM_PARTITIONS": 2}).output
     assert not [name for name in variables if f" {name} " in output]

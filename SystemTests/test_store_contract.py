@@ -73,7 +73,7 @@ def test_a_refused_token_is_renewed_unless_its_service_refuses_too(cloud):
 def test_a_secret_in_the_wrong_place_is_not_printed(system, cloud):
     connection = f"AccountName=account;AccountKey={KEY}"
     for content in (json.dumps({"private_key": SECRET}), connection):
-        assert "looks like its content" in cloud.check(
+        assert "is a key or a credential" in cloud.check(
             "credentials=auto", f"credentials.file={content}", status=1
         )
     mistyped = system.run(
@@ -84,7 +84,8 @@ def test_a_secret_in_the_wrong_place_is_not_printed(system, cloud):
     assert "it must be auto" in misplaced.output and KEY[:8] not in misplaced.output
     if cloud.scheme == "az":
         assert "not in the store's URL" in cloud.check(prefix=connection, status=1)
-        both = [f"{name}={connection}" for name in ("azure.account", "azure.connection.string")]
+        assert "is a key or a credential" in cloud.check(f"azure.account={connection}", status=1)
+        both = [f"azure.account={KEY}", f"azure.connection.string={connection}"]
         assert "differs" in cloud.check("credentials=auto", *both, status=1)
         assert "not end with the container" in cloud.check(f"endpoint={cloud.server.url}/bucket", status=1)
     assert not cloud.server.requests

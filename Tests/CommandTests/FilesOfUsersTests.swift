@@ -71,7 +71,7 @@ struct FilesOfUsersTests {
                 ["server", "--check", "--config", file, "--data-dir", directory / "data"] + arguments)
         }
         let good = try check("num.io.threads=8\r\nnum.partitions=3\r\n")
-        #expect(good.status == 0 && good.lines.last == "the settings are valid" && good.lines.count == 2)
+        #expect(good.status == 0 && good.lines.last == "the settings are valid" && good.lines.count == 3)
         let misspelled = try check("num.partitons=3\nnode.id=1\nnode.id=2")
         #expect(
             misspelled.status == 1

@@ -155,7 +155,7 @@ struct LocalClusterTests {
                 Programs.built("dmq"), ["up", "1", "--dir", directory / "c", "--port", "\(port)"] + arguments)
         }
         let unknown = try up("--set", "foo=bar")
-        #expect(unknown.status == 1 && unknown.errors.contains("\"foo\" is not a setting of a broker"))
+        #expect(unknown.status == 1 && unknown.errors.contains("--set number 1: a key that may be"))
         // Valid by itself, and refused by the node.
         let listener = try up("--set", "controller.listener.names=PLAINTEXT")
         #expect(listener.status == 1 && listener.errors.contains("node 1 has ended"), "\(listener.errors)")

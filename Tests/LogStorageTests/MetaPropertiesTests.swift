@@ -86,8 +86,8 @@ struct MetaPropertiesTests {
             ("version=1\ncluster.id=c\nnode.id=1\ndirectory.id=x\n", "directory.id \"x\" is not"),
             ("version=1\ncluster.id=c\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAQ\n", "directory.id"),
             ("version=1\nversion=1\n", "line 2: \"version\" is set a second time"),
-            ("k=\\u12\n", "line 1: \"k=\\u12\" has a bad \\u escape"), ("k=\\uD800\n", "bad \\u escape"),
-            ("a=b\\\nc\nk=\\u00G0\n", "line 3: \"k=\\u00G0\""),
+            ("k=\\u12\n", "line 1: it has a bad \\u escape"), ("k=\\uD800\n", "bad \\u escape"),
+            ("a=b\\\nc\nk=\\u00G0\n", "line 3: it has a bad"),
         ])
     func refused(text: String, reason: String) throws {
         let error = #expect(throws: StateFileError.self) { _ = try parse(text) }

@@ -1,7 +1,8 @@
 import DMQClient
 import Settings
 
-extension Setting {
+/// A setting on the command line.
+enum Setting {
     /// A setting with its value as brokers store it: `7d` of `retention.ms` is 604800000. A value that is not
     /// valid, and a setting of a newer broker, are left as they are; the broker answers with the reason.
     static func stored(_ setting: (name: String, value: String), _ scope: SettingScope) -> (

@@ -66,7 +66,7 @@ extension ClientProperties {
     /// - Parameter pairs: `NAME=VALUE`, with the names of Kafka, librdkafka or rpk.
     package init(pairs: [String]) throws(ClientError) {
         self.init()
-        for pair in pairs { try set(try RpkHabits.property(pair)) }
+        try set(pairs: try pairs.map(RpkHabits.property))
     }
 }
 

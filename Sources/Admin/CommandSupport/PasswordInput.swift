@@ -28,7 +28,12 @@ public enum PasswordInput {
 
     /// The password in the first line of a file.
     public static func read(path: String, limit: Int = maximumByteCount) throws -> String {
-        try firstLine(of: SequentialInput(path: path), path, limit: limit)
+        do {
+            return try firstLine(of: SequentialInput(path: path), path, limit: limit)
+        } catch let error as IOError {
+            // The path may be the password itself by mistake.
+            throw CommandFailure("the file with the password cannot be read: \(error.errno)")
+        }
     }
 
     private static func ask(_ question: String, _ input: SequentialInput) throws -> String {

@@ -42,11 +42,11 @@ package struct Profile {
     /// The properties in the order of their names, without passwords, keys and tokens.
     package var shownValues: [(name: String, value: String)] {
         values.sorted { $0.key < $1.key }.map { name, value in
-            let isSecret = [".password", ".secret", ".jaas.config", ".key", ".key.pem"].contains {
-                name.hasSuffix($0)
-            }
-            let mayHaveLogin = value.contains("://") && (value.contains("@") || value.contains("?"))
-            return (name, isSecret || mayHaveLogin || value.contains("PRIVATE KEY") ? "(secret)" : value)
+            // Certificates are public, although they look like keys.
+            let isCertificate = value.hasPrefix("-----BEGIN CERTIFICATE") && !SecretText.isCredential(value)
+            let isSecret =
+                ClientProperties.secretNames.contains(name) || !isCertificate && SecretText.looksSecret(value)
+            return (name, isSecret ? "(secret)" : value)
         }
     }
 }

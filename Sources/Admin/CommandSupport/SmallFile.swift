@@ -13,7 +13,9 @@ public enum SmallFile {
         do throws(IOError) {
             return try WholeFile.read(path, maximumByteCount: maximumByteCount)
         } catch {
-            guard error.errno == .fileTooLarge else { throw error }
+            guard error.errno == .fileTooLarge else {
+                throw IOError(error.operation, SecretText.shownPath(error.subject), error.errno)
+            }
             let limit = ByteCountText.format(Int64(maximumByteCount))
             throw CommandFailure("\(path) has more than \(limit), too much for such a file")
         }

@@ -16,7 +16,7 @@ struct ToolProperties: Sendable {
                 values = try JavaProperties(parsing: SmallFile.read(path), allowsRepetition: true)
                     .valuesAsUTF8
             } catch {
-                throw .usage("the properties in \(path) cannot be read: \(error)")
+                throw .usage("the properties in \(SecretText.shownPath(path)) cannot be read: \(error)")
             }
         }
         for (name, value) in arguments.texts(pairs).map({ $0.pair() }) { values[name] = value ?? "" }
@@ -52,7 +52,8 @@ struct ToolProperties: Sendable {
         guard let text = self[name] else { return nil }
         guard let chosen = choices.first(where: { $0.key == text.lowercased() }) else {
             throw .usage(
-                "\(name) cannot be '\(text)'; dmq serves \(choices.map(\.key).joined(separator: ", "))")
+                "\(name) cannot be '\(SecretText.shown(text))'; dmq serves "
+                    + choices.map(\.key).joined(separator: ", "))
         }
         return chosen.value
     }

@@ -31,8 +31,9 @@ struct ToolSyntax: Sendable {
         ).sorted()
         if candidates.count == 1 { return try option(candidates[0]) }
         let near = candidates.isEmpty ? nearestSpelling(to: typed, among: names).map { [$0] } : candidates
+        let shown = SecretText.isOption("--" + typed) ? typed : SecretText.omitted
         throw .usage(
-            "\(typed) is not a recognized option" + (near.map { "; did you mean \(Self.list($0))?" } ?? ""))
+            "\(shown) is not a recognized option" + (near.map { "; did you mean \(Self.list($0))?" } ?? ""))
     }
 
     static func list(_ options: [String]) -> String { options.map { "--" + $0 }.joined(separator: ", ") }

@@ -2,6 +2,7 @@ public import KafkaProtocol
 public import NodeLinks
 public import RecordFormat
 public import SystemIO
+internal import TextFormats
 
 /// Why a call to a cluster failed. Each description names what failed and where, and `remedy` what to do.
 public enum ClientError: Error, Sendable, CustomStringConvertible {
@@ -140,9 +141,10 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     /// What failed, without the remedy.
     public var fact: String {
         switch self {
-        case .configuration(let setting, let value, let reason): "\(setting) cannot be \(value): \(reason)"
+        case .configuration(let setting, let value, let reason):
+            "\(setting) cannot be \(SecretText.shown(value)): \(reason)"
         case .tls(let error): "\(error)"
-        case .badAddress(let text): "\"\(text)\" is not the address of a broker"
+        case .badAddress(let text): "\"\(SecretText.shown(text))\" is not the address of a broker"
         case .link(let error): "\(error)"
         case .refused(let broker, let api, let subject, let code, _):
             "\(api.name) of \(subject) at broker \(broker) failed with \(code.name): "

@@ -25,6 +25,10 @@ public struct ClientProperties: Sendable {
         ["bootstrap.servers", "client.id", "client.rack", "partitioner.rack.aware"]
         + SecurityProperties.loginNames
     package static let allKnown = known + TLSProperties.clientNames
+    /// The properties whose values are passwords, keys and tokens.
+    package static let secretNames = allKnown.filter { name in
+        [".password", ".secret", ".jaas.config", ".key", ".key.pem"].contains { name.hasSuffix($0) }
+    }
     /// Kafka's own are a few lines.
     private static let maximumFileByteCount = 1 << 20
 
@@ -40,33 +44,61 @@ public struct ClientProperties: Sendable {
             bytes = try WholeFile.read(path, maximumByteCount: Self.maximumFileByteCount)
         } catch {
             throw .configuration(
-                setting: "the file of client properties", value: path, reason: "\(error.errno)")
+                setting: "the file of client properties", value: SecretText.shownPath(path),
+                reason: "\(error.errno)")
         }
         try parse(bytes, path: path)
     }
 
     mutating func parse(_ bytes: [UInt8], path: String) throws(ClientError) {
+        let found: [String: String]
         do throws(JavaPropertiesError) {
-            values.merge(try JavaProperties(parsing: bytes, allowsRepetition: true).valuesAsUTF8) { $1 }
+            found = try JavaProperties(parsing: bytes, allowsRepetition: true).valuesAsUTF8
         } catch {
             throw .configuration(setting: "the file of client properties", value: path, reason: "\(error)")
         }
+        for (name, value) in found { try store(value, for: name) }
     }
 
     /// Takes `NAME=VALUE`.
-    public mutating func set(_ pair: String) throws(ClientError) {
-        guard let equals = pair.firstIndex(of: "="), equals != pair.startIndex else {
+    public mutating func set(_ pair: String) throws(ClientError) { try set(pair, place: "a client property") }
+
+    /// Takes several pairs. Errors name a wrong one by its number.
+    package mutating func set(pairs: [String]) throws(ClientError) {
+        for (index, pair) in pairs.enumerated() {
+            try set(
+                pair, place: pairs.count == 1 ? "a client property" : "client property number \(index + 1)")
+        }
+    }
+
+    private mutating func set(_ pair: String, place: String) throws(ClientError) {
+        let name = String(pair.prefix { $0 != "=" })
+        let hasValue = !name.isEmpty && name != pair
+        if hasValue, Self.allKnown.contains(name) {
+            return try store(String(pair.dropFirst(name.count + 1)), for: name)
+        }
+        let near = nearestSpelling(to: String(name.prefix(100)), among: Self.allKnown)
+        let all = "dmq uses only \(Self.known.joined(separator: ", ")) and ssl.* properties"
+        let reason =
+            hasValue
+            ? near.map { "did you mean \($0)?" } ?? all
+            : "write NAME=VALUE, as in security.protocol=SASL_PLAINTEXT"
+        let isShown =
+            (hasValue || near != nil) && SecretText.isName(name, nearest: near, secrets: Self.secretNames)
+        throw .configuration(setting: place, value: isShown ? name : SecretText.omitted, reason: reason)
+    }
+
+    /// Refuses a secret within another property, which messages or brokers would get to see.
+    private mutating func store(_ value: String, for name: String) throws(ClientError) {
+        if Self.allKnown.contains(name), !Self.secretNames.contains(name),
+            let other = SecretText.assignedSecret(in: value, secrets: Self.secretNames)
+        {
             throw .configuration(
-                setting: "a client property", value: String(pair.prefix { $0 != "=" }),
-                reason: "write NAME=VALUE, as in security.protocol=SASL_PLAINTEXT")
+                setting: name, value: SecretText.omitted,
+                reason: "its value goes on with \(other); separate the two properties, or remove the "
+                    + "backslash at the end of the line")
         }
-        let name = String(pair[..<equals])
-        guard Self.allKnown.contains(name) else {
-            let near = nearestSpelling(to: name, among: Self.allKnown).map { "did you mean \($0)?" }
-            let all = "dmq uses only \(Self.known.joined(separator: ", ")) and ssl.* properties"
-            throw .configuration(setting: "a client property", value: name, reason: near ?? all)
-        }
-        values[name] = String(pair[pair.index(after: equals)...])
+        values[name] = value
     }
 
     /// `bootstrap.servers`, nil if it is not set.

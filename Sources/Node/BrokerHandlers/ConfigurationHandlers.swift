@@ -278,7 +278,7 @@ enum ConfigurationHandlers {
     }
 
     private static func audit(_ resource: ConfigurationResource, keys: [String], _ context: RequestContext) {
-        let details = [LogField("keys", keys.sorted().joined(separator: ","))]
+        let details = [LogField("keys", keys.map(SettingTable.withoutValue).sorted().joined(separator: ","))]
         switch resource.type {
         case .topic: context.noteChange(.alterConfigurations, .topic, resource.name, details)
         case .group: context.noteChange(.alterConfigurations, .group, resource.name, details)

@@ -16,7 +16,7 @@ enum VoterHandlers {
         // Voters that have all moved tell each other their addresses before there is a leader.
         ServedAPI(0...0, .cluster(.clusterAction), .duringStart) {
             (request: UpdateRaftVoterRequest, context) in
-            update(request, context)
+            if QuorumMemberHandlers.admits(context) { update(request, context) }
         },
     ]
 

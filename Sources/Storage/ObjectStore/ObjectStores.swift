@@ -1,5 +1,6 @@
 public import Settings
 internal import SystemIO
+internal import TextFormats
 
 /// Opens the store that settings or a command line name.
 public enum ObjectStores {
@@ -47,7 +48,12 @@ public enum ObjectStores {
             return (key.hasPrefix(prefix) ? key : prefix + key, String(pair[sign...].dropFirst()))
         }
         let limit = SettingValues.maximumFileByteCount
-        let bytes = try file.map { try WholeFile.read($0, maximumByteCount: limit) }
+        let bytes: [UInt8]?
+        do {
+            bytes = try file.map { try WholeFile.read($0, maximumByteCount: limit) }
+        } catch let error as IOError {
+            throw IOError(error.operation, SecretText.shownPath(error.subject), error.errno)
+        }
         return try SettingValues.starting(file: bytes, commandLine: entries).values
     }
 
@@ -111,11 +117,6 @@ extension String {
     /// Whether it can be put into a host name, as buckets and regions are.
     var isHostLabel: Bool {
         !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
-    }
-
-    /// Whether what was given as a path looks like a key in JSON or Base64, a token or a connection string.
-    var mayBeSecret: Bool {
-        contains { "{=\n".contains($0) } || split(separator: "/").contains { $0.utf8.count > 128 }
     }
 
     /// Whether it is printable ASCII, which cannot end a header.

@@ -19,6 +19,10 @@ public enum CommandLineError: Error, Equatable, CustomStringConvertible {
     case missingSubcommand(known: [String])
     case tooManyArguments(first: String)
     case tooFewArguments(expected: String)
+    /// A word that is not understood, and may be part of a secret. The first argument has the number 1.
+    case strayWord(number: Int)
+    /// A value of an option that is not `KEY=VALUE`, and may have a secret. The first has the number 1.
+    case badPair(option: String, number: Int, reason: String)
 
     public var description: String {
         switch self {
@@ -27,9 +31,9 @@ public enum CommandLineError: Error, Equatable, CustomStringConvertible {
                 + (nearest.map { "; did you mean \($0)?" } ?? "; --help lists the options")
         case .missingValue(let option, let expected): "\(option) needs a value: \(option) \(expected)"
         case .unexpectedValue(let option, let value):
-            "\(option) takes no value, but was given \(quotedText(value))"
+            "\(option) takes no value, but was given \(quotedText(SecretText.shown(value)))"
         case .badValue(let option, let value, let reason):
-            "\(option) cannot be \(quotedText(value)): \(reason)"
+            "\(option) cannot be \(quotedText(SecretText.shown(value))): \(reason)"
                 + (typingHint(value).map { "; \($0)" } ?? "")
         case .givenTwice(let option): "\(option) is given twice"
         case .missingOption(let option, let expected): "\(option) \(expected) is required"
@@ -39,6 +43,10 @@ public enum CommandLineError: Error, Equatable, CustomStringConvertible {
         case .missingSubcommand(let known): "name a command: \(known.joined(separator: ", "))"
         case .tooManyArguments(let first): "unexpected argument \(quotedText(first))"
         case .tooFewArguments(let expected): "\(expected) is missing"
+        case .strayWord(let number):
+            "unexpected argument number \(number), which is not shown because it may be part of a secret; "
+                + "put values with spaces in quotes"
+        case .badPair(let option, let number, let reason): "\(option) number \(number): \(reason)"
         }
     }
 }
@@ -79,6 +87,9 @@ private struct CommandLineScan {
     private var values: [String: [String]] = [:]
     private var arguments: [String] = []
     private var program: [String] = []
+    /// Whether an option with a value such as `KEY=VALUE` has come. The words after it may belong to a secret
+    /// that lacks its quotes.
+    private var followsPair = false
 
     init(command: CommandDescription, rest: ArraySlice<String>) {
         self.command = command
@@ -110,12 +121,21 @@ private struct CommandLineScan {
                 values: values))
     }
 
+    /// The error for the word that was taken last, without that word if it may be part of a secret.
+    private func hiding(_ word: String, in error: CommandLineError) -> CommandLineError {
+        let asksForPassword = options.contains { $0.name.contains("password") }
+        let isHidden = followsPair || asksForPassword || SecretText.looksSecret(word)
+        return isHidden ? .strayWord(number: rest.startIndex) : error
+    }
+
     /// A subcommand's name, or an argument.
     private mutating func takeWord(_ word: String) throws(CommandLineError) {
         if !command.subcommands.isEmpty {
             guard let next = command.subcommands.first(where: { $0.name == word }) else {
                 let known = command.subcommands.map(\.name)
-                throw .unknownSubcommand(word, nearest: nearestSpelling(to: word, among: known), known: known)
+                let nearest = nearestSpelling(to: word, among: known)
+                let error = CommandLineError.unknownSubcommand(word, nearest: nearest, known: known)
+                throw nearest == nil ? hiding(word, in: error) : error
             }
             command = next
             path.append(word)
@@ -125,9 +145,9 @@ private struct CommandLineScan {
         arguments.append(word)
         if arguments.count > (command.arguments?.count.upperBound ?? 0) {
             if command.program != nil, !rest.contains("--") {
-                throw .tooFewArguments(expected: "-- before \(quotedText(word))")
+                throw hiding(word, in: .tooFewArguments(expected: "-- before \(quotedText(word))"))
             }
-            throw .tooManyArguments(first: word)
+            throw hiding(word, in: .tooManyArguments(first: word))
         }
     }
 
@@ -143,10 +163,12 @@ private struct CommandLineScan {
             })
         else {
             if isLong, try takeArgument(String(name), spelled: spelled, attached: attached) { return }
+            guard SecretText.isOption(spelled) else { throw .strayWord(number: rest.startIndex) }
             throw .unknownOption(spelled, nearest: nearestOption(to: String(name)))
         }
 
         let value = try takeValue(of: option, spelled: spelled, attached: attached)
+        if option.placeholder.contains("=") { followsPair = true }
         if let reason = option.kind.fault(in: value) {
             throw .badValue(option: spelled, value: value, reason: reason)
         }

@@ -1,7 +1,8 @@
 internal import Base
 public import TextFormats
 
-/// Why a key or a value is refused. Every description names the key, the value and a valid alternative.
+/// Why a key or a value is refused. A description names the key, the value and a valid alternative, but
+/// leaves out what may be a secret.
 public indirect enum SettingError: Error, Equatable, Sendable, CustomStringConvertible {
     /// An unknown key. The message suggests the most similar known one (`SettingTable.nearest`).
     case unknown(name: String, scope: SettingScope)
@@ -25,10 +26,14 @@ public indirect enum SettingError: Error, Equatable, Sendable, CustomStringConve
     /// An error in a line of a file, counted from 1.
     case inFile(line: Int, SettingError)
 
+    /// What messages call an unknown key that they do not repeat.
+    static let hiddenKey = "a key that may be part of a secret"
+
     public var description: String {
         switch self {
         case .unknown(let name, let scope):
-            "\(quotedText(name, isName: true)) is not a setting of a \(scope.name)"
+            (SettingTable.mayShow(name, scope) ? quotedText(name, isName: true) : Self.hiddenKey)
+                + " is not a setting of a \(scope.name)"
                 + (SettingTable.nearest(to: name, scope).map { "; did you mean \($0)?" }
                     ?? "; dmq config list shows all settings")
         case .misplaced(let name, .topic, let counterparts):
@@ -40,9 +45,9 @@ public indirect enum SettingError: Error, Equatable, Sendable, CustomStringConve
                 + (counterparts.isEmpty
                     ? "set it for each topic"
                     : "for all topics of a broker it is \(counterparts.joined(separator: " or "))")
-        case .unserved(let name, let reason): "\(name) is not served: \(reason)"
+        case .unserved(let name, let reason): "\(SettingTable.withoutValue(name)) is not served: \(reason)"
         case .invalid(let name, let value, let expected):
-            "\(name) cannot be \(quotedText(value)): it must be \(expected)"
+            "\(name) cannot be \(quotedText(SecretText.shown(value))): it must be \(expected)"
                 + (typingHint(value).map { "; \($0)" } ?? "")
         case .conflict(let text): text
         case .readOnly(let name):
@@ -103,6 +108,7 @@ public struct SettingWarning: Equatable, Sendable, CustomStringConvertible {
 
     public var description: String {
         let place = line.map { "line \($0): " } ?? ""
+        let name = SettingTable.withoutValue(name)
         return switch kind {
         case .ignored: "\(place)\(name) is ignored: \(reason)"
         case .unknown: "\(place)\(reason)"

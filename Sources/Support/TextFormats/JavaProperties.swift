@@ -111,8 +111,8 @@ public struct JavaProperties: Hashable, Sendable {
             // Only backslashes and empty lines.
             if logical.isEmpty { continue }
             guard let (key, value) = Self.property(logical) else {
-                throw JavaPropertiesError(
-                    line: first, reason: "\(quotedText(logical[...])) has a bad \\u escape")
+                // The line may have a password.
+                throw JavaPropertiesError(line: first, reason: "it has a bad \\u escape")
             }
             guard seen.insert(key).inserted || allowsRepetition else {
                 throw JavaPropertiesError(line: first, reason: "\(quotedText(key)) is set a second time")

@@ -304,13 +304,13 @@ enum ClusterCommand {
     // MARK: features
 
     private static func features(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
-        let changes = try command.texts("set").map { text in
-            let setting = try Setting.parse(text, option: "--set", example: "metadata.version=30")
+        let pairs = try SettingPairs(command.texts("set"), example: "metadata.version=30")
+        let changes = try zip(command.texts("set"), pairs.all).map { text, setting in
             guard let level = Int16(setting.value), level >= 0 else {
                 throw CommandLineError.badValue(
                     option: "--set", value: text, reason: "a level is a whole number from 0 on")
             }
-            return (setting.name, level)
+            return (setting.key, level)
         }
         let levels = Dictionary(changes, uniquingKeysWith: { _, last in last })
         if !levels.isEmpty {

@@ -55,14 +55,9 @@ enum UpCommand {
 
     /// Refuses settings before a node is started with them.
     private static func check(_ settings: [String]) throws {
-        let pairs = try settings.map { text in
-            guard let sign = text.firstIndex(of: "=") else {
-                throw CommandLineError.badValue(
-                    option: "--set", value: text, reason: "write KEY=VALUE, as in log.retention.ms=7d")
-            }
-            return (key: String(text[..<sign]), value: String(text[text.index(after: sign)...]))
-        }
-        _ = try SettingValues.starting(file: nil, commandLine: pairs)
+        let pairs = try SettingPairs(settings)
+        let errors = SettingsReview(file: nil, commandLine: pairs.all).errors
+        if !errors.isEmpty { throw SettingErrors(errors: errors.map(pairs.addingPlace)) }
     }
 
     private static func run(

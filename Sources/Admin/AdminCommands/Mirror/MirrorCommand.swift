@@ -42,7 +42,7 @@ enum MirrorCommand {
     private static func options(_ command: ParsedCommand) throws -> [ManageMirrorRequest.Option] {
         var properties = ClientProperties()
         if let path = command.textIfGiven("source-config") { try properties.read(file: path) }
-        for pair in command.texts("source-property") { try properties.set(pair) }
+        try properties.set(pairs: command.texts("source-property"))
         var options = MirrorControl.options(properties, file: command.textIfGiven("source-credentials"))
         func set(_ key: MirrorImage.Key, _ value: String?) {
             options.append(.init(name: key.rawValue, value: value))

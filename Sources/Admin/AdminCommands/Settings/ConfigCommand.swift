@@ -99,8 +99,8 @@ enum ConfigCommand {
     private static func set(_ command: ParsedCommand) async throws -> Int32 {
         let resource = try ConfigTarget(command)
         var changes: [(name: String, change: ConfigChange)] = []
-        for text in command.arguments {
-            let given = try Setting.parse(text, option: "the setting")
+        let pairs = try SettingPairs(command.arguments, option: "setting", example: "retention.ms=60000")
+        for given: (name: String, value: String) in pairs.all.map({ ($0.key, $0.value) }) {
             changes.append((given.name, given.value.isEmpty ? .delete : .set(resource.stored(given))))
         }
         return try await ClientOptions.withOutput(command) { client, output in
@@ -145,7 +145,8 @@ enum ConfigCommand {
         let entries = try await resource.describe(admin, names: command.arguments)
         for name in command.arguments {
             guard let entry = entries.first(where: { $0.name == name }) else {
-                throw CommandFailure("\(resource) has no setting \(name); dmq config list shows them")
+                let shown = SettingTable.withoutValue(name)
+                throw CommandFailure("\(resource) has no setting \(shown); dmq config list shows them")
             }
             if command.flag("json") {
                 try json(entry, output)

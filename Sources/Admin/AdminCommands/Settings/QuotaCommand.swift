@@ -97,9 +97,8 @@ enum QuotaCommand {
 
     private static func changes(_ command: ParsedCommand) throws(CommandLineError) -> [String: Double?] {
         var changes: [String: Double?] = [:]
-        for text in command.arguments {
-            let (name, value) = try Setting.parse(
-                text, option: "the quota", example: "producer_byte_rate=1MB")
+        let pairs = try SettingPairs(command.arguments, option: "quota", example: "producer_byte_rate=1MB")
+        for (text, (name, value)) in zip(command.arguments, pairs.all) {
             guard let number = try number(value, name), number.isFinite, number > 0 else {
                 throw .badValue(
                     option: "the quota", value: text, reason: "write a number above 0, as in \(name)=1000000")

@@ -112,7 +112,7 @@ enum TopicCommand {
     private static func create(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws
         -> Bool
     {
-        let settings = try command.texts("config").map { Setting.stored(try Setting.parse($0), .topic) }
+        let settings = try givenSettings(command)
         let topics = command.arguments.map {
             NewTopic(
                 $0, partitions: command.integerIfGiven("partitions").map { Int32($0) },
@@ -178,7 +178,7 @@ enum TopicCommand {
     private static func alter(_ command: ParsedCommand, _ client: Client, _ output: Output) async throws
         -> Bool
     {
-        let settings = try command.texts("config").map { Setting.stored(try Setting.parse($0), .topic) }
+        let settings = try givenSettings(command)
         var changes: [(name: String, change: ConfigChange)] = settings.map { ($0.name, .set($0.value)) }
         changes += command.texts("delete-config").map { ($0, .delete) }
         let partitions = command.integerIfGiven("partitions").map { Int32($0) }
@@ -226,17 +226,12 @@ enum TopicCommand {
         }
         return isClean
     }
-}
 
-/// A setting on the command line.
-enum Setting {
-    static func parse(
-        _ text: String, option: String = "--config", example: String = "retention.ms=60000"
-    ) throws(CommandLineError) -> (name: String, value: String) {
-        guard let sign = text.firstIndex(of: "="), sign > text.startIndex else {
-            let hint = option == "--config" ? "; \(TopicCommand.propertiesHint)" : ""
-            throw .badValue(option: option, value: text, reason: "write KEY=VALUE, as in \(example)\(hint)")
+    /// The values of `--config`.
+    private static func givenSettings(_ command: ParsedCommand) throws -> [(name: String, value: String)] {
+        let example = "retention.ms=60000; \(propertiesHint)"
+        return try SettingPairs(command.texts("config"), option: "--config", example: example).all.map {
+            Setting.stored(($0.key, $0.value), .topic)
         }
-        return (String(text[..<sign]), String(text[text.index(after: sign)...]))
     }
 }

@@ -1,4 +1,5 @@
 import Base
+import TextFormats
 
 /// The settings that `kafka-configs --alter` adds and deletes.
 struct ConfigEdits {
@@ -39,7 +40,7 @@ struct ConfigEdits {
 
     /// Refuses to delete a setting that is not set.
     func checkDeletions(against existing: [String]) throws(ToolError) {
-        let missing = deleted.filter { !existing.contains($0) }
+        let missing = deleted.filter { !existing.contains($0) }.map { SecretText.withoutValue($0) }
         if !missing.isEmpty { throw .failed("Invalid config(s): \(missing.joined(separator: ","))") }
     }
 }

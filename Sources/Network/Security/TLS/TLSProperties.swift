@@ -1,5 +1,6 @@
 internal import Base
 public import SystemIO
+internal import TextFormats
 
 /// The settings of TLS under the names of Kafka's brokers and Java clients, and of librdkafka.
 ///
@@ -150,7 +151,8 @@ public struct TLSProperties: Sendable, Equatable {
             return TLSSource(setting: value.name, path: value.text, bytes: bytes)
         } catch {
             throw TLSConfigurationError(
-                setting: value.name, reason: "\(value.text) cannot be read: \(error.errno)")
+                setting: value.name,
+                reason: "\(SecretText.shownPath(value.text)) cannot be read: \(error.errno)")
         }
     }
 

@@ -1,3 +1,4 @@
+internal import Base
 internal import ClusterRules
 internal import KafkaProtocol
 internal import RaftController
@@ -30,8 +31,22 @@ package enum QuorumMemberHandlers {
                 || request.topics[0].name == MetadataLog.topic)
     }
 
+    /// Closes the connection, unless its listener serves the quorum. A node would take any error code for a
+    /// statement about the quorum.
+    /// - Returns: whether the request is to be answered.
+    package static func admits(_ context: RequestContext) -> Bool {
+        if context.core.configuration.servesQuorum(on: context.listener) { return true }
+        let reason = "only the listeners in controller.listener.names serve the metadata log and its quorum"
+        context.logRefusal("request refused, connection closed", .warn) {
+            [LogField("listener", context.listener), LogField("reason", reason)]
+        }
+        context.connection.close(because: reason)
+        return false
+    }
+
     /// Has this node's controller answer.
     static func answer(_ request: QuorumRequest, _ context: RequestContext) {
+        guard admits(context) else { return }
         let (lane, listener) = (context.core.lane, context.listener)
         context.broker.controller.perform { host in
             guard let host else {

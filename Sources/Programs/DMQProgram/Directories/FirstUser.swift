@@ -31,7 +31,7 @@ struct FirstUser: Equatable {
     init(parsing text: String) throws(CommandLineError) {
         func refuse(_ reason: String) -> CommandLineError {
             // The text may contain a password.
-            .badValue(option: "--add-scram", value: String(text.prefix { $0 != "[" }), reason: reason)
+            .badValue(option: "--add-scram", value: SecretText.omitted, reason: reason)
         }
         guard let equals = text.firstIndex(of: "="),
             let mechanism = ScramMechanism(name: String(text[..<equals]))

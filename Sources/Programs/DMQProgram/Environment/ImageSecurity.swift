@@ -1,6 +1,7 @@
 internal import CommandSupport
 import Security
 import Settings
+internal import TextFormats
 
 /// Logins and certificates that Kafka's images take from outside the settings: a JAAS file, and the variables
 /// and the certificate folder of Bitnami's image. They only fill in settings that are not set. Outside dmq's
@@ -102,7 +103,7 @@ struct ImageSecurity {
         do {
             sections = try JavaOptions.sections(inFile: path)
         } catch {
-            return unmetSafeguards.append("the JAAS file \(path) is not read: \(error)")
+            return unmetSafeguards.append("the JAAS file \(SecretText.shownPath(path)) is not read: \(error)")
         }
         for listener in listeners {
             let modules = sections["\(listener.lowercased()).KafkaServer"] ?? sections["KafkaServer"] ?? []

@@ -37,8 +37,7 @@ struct SettingVariable {
     /// The value for logs: without passwords, also those in URLs.
     var shownValue: String {
         let isSensitive = SettingTable.descriptor(key, .broker)?.isSensitive ?? true
-        let mayHaveLogin = value.contains("://") && (value.contains("@") || value.contains("?"))
-        return isSensitive || mayHaveLogin ? "[hidden]" : value
+        return isSensitive || SecretText.looksSecret(value) ? "[hidden]" : value
     }
 
     /// Kubernetes defines several variables for each Service, such as `KAFKA_PORT=tcp://10.0.0.1:9092`,
@@ -79,9 +78,11 @@ extension SettingVariable {
             !name.hasSuffix("_OPTS"), !Self.otherPrefixes.contains(where: { name.hasPrefix($0) }),
             !Self.isServiceLink(name, value)
         else { return nil }
+        let key = Self.key(name.dropFirst(prefix.text.count), prefix.convention)
+        // In a file of variables, a wrong separator makes a part of the value a part of the name.
+        let shownName = SettingTable.descriptor(key, .broker) == nil ? SettingTable.withoutValue(name) : name
         self.init(
-            name: name, convention: prefix.convention,
-            key: Self.key(name.dropFirst(prefix.text.count), prefix.convention),
+            name: shownName, convention: prefix.convention, key: key,
             value: prefix.convention == .dmq ? value : Self.unescaped(value))
     }
 }

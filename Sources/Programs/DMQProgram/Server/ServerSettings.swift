@@ -23,6 +23,7 @@ struct ServerSettings {
     private var namesDirectories = true
     /// All other options, as settings. The last of several for one key counts.
     let commandLine: [(key: String, value: String)]
+    private let setOptions: SettingPairs
     /// The time-outs of the topology that no other source sets.
     private var topologyDefaults: [(key: String, value: String)] = []
     /// Remarks about the topology, for the log.
@@ -32,8 +33,6 @@ struct ServerSettings {
     /// The log directory, if no file, option or variable names one.
     private var fallbackDirectory: String?
     private var directoryError: SettingError?
-    /// The errors that `review` does not have.
-    var errors: [SettingError] { environment.errors + [directoryError].compactMap { $0 } }
 
     private static let directoryKeys = EnvironmentSettings.keys(like: BrokerSettings.logDirectories.name)
 
@@ -84,14 +83,8 @@ struct ServerSettings {
         throws
     {
         self.mountedPath = mountedPath
-        var pairs: [(key: String, value: String)] = []
-        for text in command.texts("set") {
-            guard let equals = text.firstIndex(of: "=") else {
-                throw CommandLineError.badValue(
-                    option: "--set", value: text, reason: "write KEY=VALUE, as in log.retention.ms=7d")
-            }
-            pairs.append((String(text[..<equals]), String(text[text.index(after: equals)...])))
-        }
+        setOptions = try SettingPairs(command.texts("set"))
+        var pairs = setOptions.all
         if let path = command.textIfGiven("data-dir") {
             pairs.append((BrokerSettings.logDirectories.name, path))
         }
@@ -162,10 +155,15 @@ struct ServerSettings {
         return SettingsReview(file: file, commandLine: fallback + topologyDefaults + variables + commandLine)
     }
 
+    /// The errors of a review, after those that it does not have.
+    func allErrors(_ review: SettingsReview) -> [SettingError] {
+        environment.errors + [directoryError].compactMap { $0 } + review.errors.map(setOptions.addingPlace)
+    }
+
     /// - Throws: all errors of the settings, not only the first.
     func values() throws(SettingErrors) -> (values: SettingValues, warnings: [SettingWarning]) {
         let review = review()
-        let errors = errors + review.errors.map(namingMountedFile)
+        let errors = allErrors(review).map(namingMountedFile)
         guard errors.isEmpty else { throw SettingErrors(errors: errors) }
         return (review.values, review.warnings)
     }

@@ -8,13 +8,14 @@ enum SettingsCheck {
     /// - Returns: the exit status, 1 where something is most likely a mistake.
     static func run(_ settings: ServerSettings) throws -> Int32 {
         let review = settings.review()
-        var errors = settings.errors + review.errors
+        var errors = settings.allErrors(review)
         var mistakes = review.warnings.filter(\.isMistake).map(\.description)
-        var places: [String] = []
+        var notes: [String] = []
         if errors.isEmpty {
             do throws(SettingErrors) {
                 let configuration = try settings.plan(review.values)
-                places = settings.directoryWarnings(configuration)
+                notes = settings.directoryWarnings(configuration) + configuration.security.notes
+                notes += [configuration.metadataLogExposure].compactMap { $0 }
                 mistakes += configuration.security.mistakes
                 if settings.history.hasRun {
                     mistakes += configuration.unmetSafeguards
@@ -33,7 +34,7 @@ enum SettingsCheck {
         for variable in settings.environment.taken {
             try output.line("environment: \(variable.key)=\(variable.shownValue) from \(variable.name)")
         }
-        for note in settings.notes + settings.environment.warnings + places {
+        for note in settings.notes + settings.environment.warnings + notes {
             try output.line("note: \(note)")
         }
         for warning in ignored { try output.line("note: \(warning)") }

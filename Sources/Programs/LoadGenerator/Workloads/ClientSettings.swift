@@ -109,7 +109,11 @@ struct ClientSettings: Sendable {
         var warnings: [String] = []
         for given in properties.filter({ !isLevel($0) }) + properties.filter(isLevel) {
             if try set(given), readsQueue || given.name != "max.poll.records" { continue }
-            warnings.append("\(given.origin): \(given.name) has no effect")
+            // A line that lacks its backslash makes a key of the next part of a secret.
+            let isShown =
+                given.name == "retries"
+                || SecretText.isName(given.name, secrets: ClientProperties.secretNames)
+            warnings.append("\(given.origin): \(isShown ? given.name : "an unknown key") has no effect")
         }
         return warnings
     }

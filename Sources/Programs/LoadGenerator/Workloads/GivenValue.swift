@@ -24,7 +24,7 @@ struct GivenValue: Sendable {
     var word: String { trimmingWhitespace(text) }
 
     func wrong(_ reason: String) -> LoadError {
-        .input("\(origin): \(name) is \(quotedText(text)), but \(reason)")
+        .input("\(origin): \(name) is \(quotedText(SecretText.shown(text))), but \(reason)")
     }
 
     func unknown(among known: [String]) -> LoadError {

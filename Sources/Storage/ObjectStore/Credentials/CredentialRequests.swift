@@ -53,7 +53,7 @@ enum CredentialFile {
             return text(try WholeFile.read(path, maximumByteCount: maximumByteCount))
         } catch {
             let reason =
-                path.mayBeSecret
+                SecretText.isContent(path)
                 ? "what should be a file's path looks like its content (\(error.errno))" : "\(error)"
             throw ObjectStoreError(.refused, "no credentials: \(reason); \(remedy)")
         }

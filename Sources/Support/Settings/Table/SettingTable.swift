@@ -48,6 +48,7 @@ public enum SettingTable {
         of name: String, value: String, _ scope: SettingScope, inFile: Bool = false
     ) throws(SettingError) -> Meaning {
         if let descriptor = descriptor(name, scope) {
+            try refuseSecret(in: value, of: descriptor)
             if inFile, trimmed(value).isEmpty, SubstituteValues.mayBeEmpty(descriptor) {
                 return .ignored(reason: "it is empty")
             }

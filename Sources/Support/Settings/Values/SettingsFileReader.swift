@@ -10,6 +10,8 @@ struct SettingsFileReader {
     private(set) var result = CheckedSettings()
     private(set) var errors: [SettingError] = []
     private var unknownCount = 0
+    /// The secret setting after which only unknown keys have come. They may be the rest of its value.
+    private var lastSecret: String?
     private let properties: [(name: String, property: JavaProperty)]
 
     /// Limits errors and warnings about unknown keys: an unrelated file would cause one per line, each with a
@@ -24,11 +26,14 @@ struct SettingsFileReader {
         var last: [String: JavaProperty] = [:]
         for (name, property) in properties { last[name] = property }
         for (name, property) in properties where errors.count < Self.maximumMessageCount {
+            let descriptor = SettingTable.descriptor(name, .broker)
+            let isKnown = descriptor != nil || UnservedKey.matching(name, .broker) != nil
+            if isKnown { lastSecret = descriptor?.isSensitive == true ? name : nil }
             guard let counting = last[name], counting.line != property.line else {
                 readProperty(name, property)
                 continue
             }
-            if counting.value != property.value {
+            if isKnown, counting.value != property.value {
                 warn(.repeated, name, property, "is set again in line \(counting.line), which counts")
             }
         }
@@ -61,7 +66,7 @@ struct SettingsFileReader {
             case .unknown, .misplaced:
                 unknownCount += 1
                 if unknownCount <= Self.maximumMessageCount {
-                    warn(.unknown, name, property, error.description)
+                    warn(.unknown, name, property, reason(of: error, property))
                 }
             case .invalid where name == BrokerSettings.authorizer.name && allowsEveryone:
                 result.values[name] = AuthorizerChoice.standard.rawValue
@@ -72,6 +77,16 @@ struct SettingsFileReader {
             default: errors.append(.inFile(line: property.line, error))
             }
         }
+    }
+
+    /// Why an unknown key is left out. A line without a value may be a password that looks like a name.
+    private func reason(of error: SettingError, _ property: JavaProperty) -> String {
+        guard case .unknown(let name, _) = error, let lastSecret,
+            SettingTable.nearest(to: name, .broker) == nil,
+            property.value.isEmpty || !SettingTable.mayShow(name, .broker)
+        else { return error.description }
+        return "\(SettingError.hiddenKey) is not a setting of a broker; if the line belongs to \(lastSecret),"
+            + " end the lines before it with a backslash"
     }
 
     /// Whether an unsupported authorizer can be replaced: the file would let every client do everything even
@@ -107,8 +122,8 @@ struct SettingsFileReader {
             if visible != trimmed(value) {
                 warn(
                     .misleading, descriptor.name, property,
-                    "is \(quotedText(trimmed(value))), since files are ISO 8859-1; write other characters "
-                        + "as \\uXXXX"
+                    "is \(quotedText(SecretText.shown(trimmed(value)))), since files are ISO 8859-1; write "
+                        + "other characters as \\uXXXX"
                 )
             } else if trimmed(value).hasPrefix("\"") {
                 warn(.misleading, descriptor.name, property, "has quotes, which are a part of the value")
