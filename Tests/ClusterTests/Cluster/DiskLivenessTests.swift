@@ -9,18 +9,21 @@ import Testing
 extension LastingFault {
     private static let millisecond: UInt64 = 1_000_000
 
-    private static let diskMilliseconds: UInt64 = 8_500
-
     static let hangingDisk = disk("a disk hangs", .hang)
 
     static let disks = [
         hangingDisk,
-        disk("a disk stalls again and again", .stall(milliseconds: 800, periodMilliseconds: 1000)),
+        // A controller's patience grows by six times its last sync, which may have met a whole stall.
+        disk(
+            "a disk stalls again and again", .stall(milliseconds: 800, periodMilliseconds: 1000),
+            diskMilliseconds: 10_500),
         disk("a disk is slow", .slow(milliseconds: 300)),
         disk("a disk is full", .full),
     ]
 
-    private static func disk(_ description: String, _ disturbance: DiskDisturbance) -> LastingFault {
+    private static func disk(
+        _ description: String, _ disturbance: DiskDisturbance, diskMilliseconds: UInt64 = 8_500
+    ) -> LastingFault {
         LastingFault(description: description, watchedMilliseconds: diskMilliseconds) { simulation, victim in
             if disturbance == .full {
                 // Below the reserve.
@@ -32,7 +35,8 @@ extension LastingFault {
             // Writes that only take long would pass the bound.
             for milliseconds in stride(from: 5_200 as UInt64, to: diskMilliseconds, by: 100) {
                 // A slow controller first waits to hear whether the other disks are slow too.
-                let mayControl = disturbance != .hang && disturbance != .full && milliseconds < 8_000
+                let mayControl =
+                    disturbance != .hang && disturbance != .full && milliseconds < diskMilliseconds - 500
                 simulation.schedule(after: milliseconds * millisecond) {
                     expectReplaced(victim, mayControl: mayControl, simulation)
                 }
