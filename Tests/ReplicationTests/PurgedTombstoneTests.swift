@@ -156,6 +156,14 @@ struct PurgedTombstoneTests {
         #expect(three.copyCount == 1)
     }
 
+    @Test("an empty follower that starts after the leader's first records copies them, once")
+    func emptyFollower() throws {
+        try two.log.truncateFullyAndStart(at: Offset(2))
+        try two.fetch(from: one)
+        #expect(try two.keys() == ["erased", "kept"])
+        #expect(two.copyCount == 1)
+    }
+
     @Test("a follower keeps its log if compaction has purged nothing that it lacks")
     func nothingMissed() throws {
         try one.put("erased", nil)

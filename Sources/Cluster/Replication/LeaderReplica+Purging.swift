@@ -7,7 +7,7 @@ internal import RecordFormat
 // | the follower's log | the leader |
 // | --- | --- |
 // | ends at or above `purgedEndOffset` | serves it |
-// | is empty | serves it, and notes `purgeCount` |
+// | is empty | serves it, and notes `purgeCount`; but see `startsTooLate` |
 // | was empty in this leadership and broker epoch, and nothing was purged since | serves it |
 // | any other | answers `DivergingEpoch.wholeLog`: the follower drops its log |
 
@@ -30,10 +30,20 @@ extension LeaderReplica {
         {
             return diverging
         }
+        if startsTooLate(progress) { return .wholeLog }
         guard progress.fetchOffset < log.purgedEndOffset, !progress.isLogEmpty else { return nil }
         let follower = followers.first { $0.nodeID == progress.nodeID }
         let isCopyCurrent =
             follower?.brokerEpoch == progress.brokerEpoch && follower?.copyPurgeCount == log.purgeCount
         return isCopyCurrent ? nil : .wholeLog
+    }
+
+    /// Whether a follower's log is empty, and starts after this one. An unclean election or a mirror may have
+    /// replaced the records before its start, and it has no leader epoch that would show the divergence. The
+    /// log of an in-sync replica stays, unless a mirror can copy the records again.
+    private func startsTooLate(_ progress: FollowerProgress) -> Bool {
+        progress.isLogEmpty && progress.logStartOffset == progress.fetchOffset
+            && progress.fetchOffset > log.logStartOffset && !log.isTiered
+            && (assignment.isMirrored || !inSync.counts(progress.nodeID))
     }
 }

@@ -75,7 +75,9 @@ extension ReplicaFetcher {
             case .diverging(let diverging) where diverging == .wholeLog:
                 context.logger.log(
                     .warn,
-                    "log is copied again: this replica may lack tombstones that compaction has removed",
+                    log.latestLeaderEpoch == nil
+                        ? "log is copied again: the leader has earlier records"
+                        : "log is copied again: this replica may lack tombstones that compaction has removed",
                     [LogField("partition", replica.partition), LogField("logEndOffset", log.logEndOffset)])
                 try replica.startAnew(at: max(fetched.logStartOffset, .zero))
             case .diverging(let diverging):
