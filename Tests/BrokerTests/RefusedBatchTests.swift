@@ -129,7 +129,7 @@ struct RefusedBatchTests {
     }
 
     @Test(
-        "is appended at once if the log has forgotten the producer, the leader is not new, and nothing has failed"
+        "is not refused if nothing has failed, and a leader that is not new has forgotten the producer"
     )
     func idleProducer() throws {
         fixture.clock.advance(milliseconds: RefusedBatches.newLeaderMilliseconds)

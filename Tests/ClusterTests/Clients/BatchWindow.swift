@@ -169,9 +169,8 @@ final class BatchWindow {
     private func react(to error: ErrorCode, _ index: Int) {
         let batch = batches[index]
         let isNext = batch.sequence == acknowledgedEnd
-        simulation.trace.note(
-            "producer \(producerID), epoch \(epoch), partition \(partition), sequence \(batch.sequence): \(error)"
-        )
+        let place = "partition \(partition), sequence \(batch.sequence)"
+        simulation.trace.note("producer \(producerID), epoch \(epoch), \(place): \(error)")
         (batch.isRetry, target) = (true, nil)
         switch (library, error) {
         case (.java, .outOfOrderSequenceNumber) where !isNext: break

@@ -45,7 +45,8 @@ final class IdempotentProducer: SimulatedClient {
             streams[partition].isAskingForID = false
             (streams[partition].producerID, streams[partition].epoch) = (body.producerID, epoch)
             streams[partition].ageMilliseconds = Self.ages[Int(random.next() % UInt64(Self.ages.count))]
-            // No batch of the first window has the number 0, which only a producer's first batch has in practice.
+            // No batch of the first window has the number 0, which only a producer's first batch has in
+            // practice.
             let sequence = random.chance(1, in: 2) ? 0 : Int32.max - 15 - Int32(random.next() % 15)
             streams[partition].window.begin(body.producerID, epoch, sequence: sequence)
         }

@@ -1,7 +1,7 @@
 import KafkaProtocol
 
-/// The client whose reactions a simulated producer has. They are those of `Sender` and `TransactionManager` in
-/// Kafka 4.3, and of `rdkafka_request.c` in librdkafka 2.
+/// The client whose reactions a simulated producer has. They are those of `Sender` and `TransactionManager`
+/// in Kafka 4.3, and of `rdkafka_request.c` in librdkafka 2.
 enum ProducerLibrary: CaseIterable {
     case java, librdkafka
 

@@ -122,8 +122,8 @@ class SimulatedClient: CustomStringConvertible {
         }
     }
 
-    /// Where to send a batch; nil while the partition has no leader. For a partition that it has not heard of,
-    /// the client tries a broker, as if it had learned of the partition before that broker.
+    /// Where to send a batch; nil while the partition has no leader. For a partition that it has not heard
+    /// of, the client tries a broker, as if it had learned of the partition before that broker.
     func presumedLeader(of partition: Int) -> Int32? {
         if leaders[partition] > 0 { return leaders[partition] }
         findLeaders()

@@ -79,7 +79,8 @@ final class ClusterSimulation {
 
     static let topic = "events"
     static let partitionCount = 3
-    /// What a node's number of lanes is drawn from. Large nodes are rarer, because they take longer to simulate.
+    /// What a node's number of lanes is drawn from. Large nodes are rarer, because they take longer to
+    /// simulate.
     static let laneCounts = [1, 1, 1, 2, 2, 3, 3, 4, 8, 16]
     private static let millisecond: UInt64 = 1_000_000
     /// Far more than any run has.

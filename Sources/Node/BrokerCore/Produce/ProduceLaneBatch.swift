@@ -238,8 +238,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         awaitRoom(records, index, leader, appendOptions)
     }
 
-    /// Whether the part may be the first batch of a producer that the log does not know, whatever its sequence
-    /// number. Also sets its `errorBefore`. See `RefusedBatches`.
+    /// Whether the part may be the first batch of a producer that the log does not know, whatever its
+    /// sequence number. Also sets its `errorBefore`. See `RefusedBatches`.
     @inline(__always)
     private func mayFollowGap(_ index: Int, _ leader: LeaderReplica) -> Bool {
         if !refused.isEmpty, let batch = parts[index].sequences {

@@ -12,8 +12,8 @@ struct CleanerSource: Sendable {
     let createdMilliseconds: Int64
 }
 
-/// A producer that the log still tracks. Compaction keeps the producer's last data batches. If the producer has
-/// none, compaction keeps a transaction marker with the producer's epoch.
+/// A producer that the log still tracks. Compaction keeps the producer's last data batches. If the producer
+/// has none, compaction keeps a transaction marker with the producer's epoch.
 struct ActiveProducer: Sendable {
     /// From the last offset of the oldest retained batch to that of the newest.
     let recentLastOffsets: ClosedRange<Offset>?

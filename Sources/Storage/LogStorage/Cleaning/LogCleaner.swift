@@ -155,7 +155,8 @@ public final class LogCleaner: Sendable {
         return false
     }
 
-    /// How long a lane waits for a roll or a requested checkpoint before it searches for a log to compact again.
+    /// How long a lane waits for a roll or a requested checkpoint before it searches for a log to compact
+    /// again.
     private static let checkpointMilliseconds: Int64 = 1_000
 
     /// The most logs that one search rolls, which keeps the lane's turn short.

@@ -4,19 +4,20 @@ internal import RecordFormat
 /// recognizes the retries of all batches that were in flight.
 ///
 /// Kafka's format has one batch in each entry. Each earlier batch therefore gets an entry of its own, which
-/// Kafka and dmq 0.6.0 take for a producer that has expired long ago, and skip. It differs from the entry of a
-/// producer in these fields:
+/// Kafka and dmq 0.6.0 take for a producer that has expired long ago, and skip. It differs from the entry of
+/// a producer in these fields:
 ///
 ///     producerID    7 * 2^60 + 4 * the producer's key + the distance from its last batch - 1
 ///     timestamp     -2^32 - the batch's timestamp
 ///
-/// The key is the producer's ID, with bit 62 moved to bit 56: `dmq restore` makes up IDs from 2^62 on. A producer
-/// whose ID has any of the bits 56 to 61 has no key, and no earlier batches in a snapshot.
+/// The key is the producer's ID, with bit 62 moved to bit 56: `dmq restore` makes up IDs from 2^62 on. A
+/// producer whose ID has any of the bits 56 to 61 has no key, and no earlier batches in a snapshot.
 ///
 /// docs/decisions/0117-snapshots-keep-all-batches-in-flight.md has the reasons.
 enum EarlierBatches {
     private static let firstID: Int64 = 7 << 60
-    /// Further before 1970 than any `producer.id.expiration.ms`, for a broker that does not know the time yet.
+    /// Further before 1970 than any `producer.id.expiration.ms`, for a broker that does not know the time
+    /// yet.
     private static let timeOrigin: Int64 = -(1 << 32)
     /// Keeps Kafka's subtraction of the timestamp from overflowing.
     private static let maximumTimestamp: Int64 = 1 << 62

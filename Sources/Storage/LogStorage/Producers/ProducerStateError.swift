@@ -16,8 +16,8 @@ public enum ProducerStateError: Error, Hashable, Sendable {
         producerID: ProducerID, producerEpoch: ProducerEpoch, expected: SequenceNumber,
         received: SequenceNumber)
 
-    /// NOT_ENOUGH_REPLICAS, which every client retries: the log does not know the producer, and its batch does
-    /// not have sequence number 0. An earlier batch may be on its way.
+    /// NOT_ENOUGH_REPLICAS, which every client retries: the log does not know the producer, and its batch
+    /// does not have sequence number 0. An earlier batch may be on its way.
     case unknownPredecessor(producerID: ProducerID, received: SequenceNumber)
 
     /// INVALID_RECORD: a client's batch names a producer but carries no sequence.

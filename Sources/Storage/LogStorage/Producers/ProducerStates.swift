@@ -36,8 +36,8 @@ public struct ProducerStates: Sendable {
     /// Kafka's default of `producer.id.expiration.ms`: a day.
     public static let defaultExpirationMilliseconds: Int64 = 86_400_000
     /// The default limit on producers per partition. At the limit, the state takes 24 MB of memory (about 236
-    /// bytes per producer), and each snapshot takes 4.6 MB to 23 MB (46 bytes per batch). In practice only clients
-    /// that create a new producer for each batch exceed it, and they need no duplicate detection.
+    /// bytes per producer), and each snapshot takes 4.6 MB to 23 MB (46 bytes per batch). In practice only
+    /// clients that create a new producer for each batch exceed it, and they need no duplicate detection.
     public static let defaultMaximumCount = 100_000
 
     /// How long after its last batch a producer is forgotten.
