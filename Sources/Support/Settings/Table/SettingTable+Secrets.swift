@@ -32,9 +32,13 @@ extension SettingTable {
         if !descriptor.name.hasSuffix(".url"), SecretText.isCredential(value),
             (try? descriptor.check(value)) != nil
         {
+            let remedy =
+                value.hasPrefix("http")
+                ? "give a URL without a user and a query, and the credential in a secret setting"
+                : "give the path of a file instead of its content, or use a secret setting"
             throw .conflict(
-                "\(descriptor.name) is not a secret setting, but its value is a key or a credential; give the"
-                    + " path of a file instead of its content, or use a secret setting")
+                "\(descriptor.name) is not a secret setting, but its value is a key or a credential; "
+                    + remedy)
         }
     }
 }
