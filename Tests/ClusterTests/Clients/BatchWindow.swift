@@ -62,7 +62,12 @@ final class BatchWindow {
 
     private var simulation: ClusterSimulation { client.simulation }
     var isEmpty: Bool { batches.isEmpty }
-    var hasRoom: Bool { batches.count < Self.size && producerID != .none }
+    /// No batch is added after a later one has overtaken the oldest. Java limits only the requests of each
+    /// connection, and can so push a batch at a former leader out of the five that any broker remembers.
+    var hasRoom: Bool {
+        batches.count < Self.size && producerID != .none
+            && batches.first?.sequence ?? acknowledgedEnd == acknowledgedEnd
+    }
 
     /// Goes on with another producer ID or epoch. Open batches get new sequence numbers, and are sent again.
     func begin(_ producerID: ProducerID, _ epoch: ProducerEpoch, sequence: Int32 = 0) {
@@ -125,8 +130,9 @@ final class BatchWindow {
         inFlightCount += 1
         if simulation.planner.has(.loseResponses), client.random.chance(1, in: 20) {
             let milliseconds: UInt64 = client.random.chance(1, in: 2) ? 100 : 1200
-            deafUntil =
+            let end =
                 simulation.clock.monotonicNanoseconds() + simulation.planner.draw(milliseconds: milliseconds)
+            deafUntil = max(deafUntil, end)
         }
         client.produce(sent, transactionalID: transactionalID, library.produceVersions, at: leader) {
             [self] part in
