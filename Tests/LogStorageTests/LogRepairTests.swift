@@ -65,6 +65,24 @@ struct LogRepairTests {
         #expect(try check.finish(in: log))
     }
 
+    @Test("an abort without an index entry is no damage if the transaction's records are deleted")
+    func forgottenTransaction() throws {
+        let batch = TestBatches.batch(producerID: 7, producerEpoch: 0, sequence: 0, isTransactional: true)
+        _ = try log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(0), durably: true)
+        try node.append(1, to: log)
+        try roll()
+        try log.advanceHighWatermark(to: Offset(2))
+        try log.advanceLogStartDurably(to: Offset(1))
+        try node.manager.checkpoint()
+        // As after a recovery that has replayed the batches from the log start on.
+        try log.producers.removeAll(endOffset: Offset(2))
+        let marker = TestBatches.marker(isAbort: true, producerID: 7, producerEpoch: 0)
+        _ = try log.appendAsLeader(marker, leaderEpoch: LeaderEpoch(0), origin: .coordinator, durably: true)
+        try roll()
+        try check(at: Offset(2))
+        #expect(try log.segments.all.allSatisfy { !$0.health.isDamaged })
+    }
+
     /// Makes one attempt, as the broker does.
     private func repair(from batches: [UInt8] = [], givesUp: Bool = false) throws {
         while let offset = try log.firstSuspectOffset { try check(at: offset) }

@@ -64,8 +64,7 @@ struct TransactionTrace {
     /// Whether a stored index hides exactly the records that the `derived` one hides. Its transactions may
     /// begin earlier, with records that are deleted or compacted by now.
     /// - Parameter isExact: allows no earlier beginning. Without a commit marker, recovery takes the
-    ///   committed
-    ///   records for a part of their producer's next transaction.
+    ///   committed records for a part of their producer's next transaction.
     func agrees(_ stored: [AbortedTransaction], with derived: [AbortedTransaction], exactly isExact: Bool)
         -> Bool
     {
@@ -124,10 +123,10 @@ struct TransactionHistory: Sendable {
         -> TransactionTrace.OpenTransactions?
     {
         var first = bases.count - 1
-        var found = try stored(at: bases[first], place)
+        var found = try usable(at: bases[first], place)
         while found == nil, first > 0 {
             first -= 1
-            found = try stored(at: bases[first], place)
+            found = try usable(at: bases[first], place)
         }
         var open = found ?? [:]
         for (base, end) in zip(bases[first...], bases[(first + 1)...]) {
@@ -143,6 +142,15 @@ struct TransactionHistory: Sendable {
             trace.replay(&open)
         }
         return open
+    }
+
+    /// A transaction that began before the log start may have no record left. Recovery then forgets it, and
+    /// does not index its abort, so only the batches tell whether it counts.
+    private func usable(at offset: Offset, _ place: LogPlace) throws(IOError)
+        -> TransactionTrace.OpenTransactions?
+    {
+        guard let open = try stored(at: offset, place) else { return nil }
+        return open.values.allSatisfy { $0.firstOffset >= logStartOffset } ? open : nil
     }
 
     private func stored(at offset: Offset, _ place: LogPlace) throws(IOError)
