@@ -10,7 +10,7 @@ from typing import Any, Self
 
 from scripts.ports import free_port
 
-FETCH, METADATA, LIST_GROUPS, API_VERSIONS, SCRUB = 1, 3, 16, 18, 250
+PRODUCE, FETCH, METADATA, LIST_GROUPS, API_VERSIONS, SCRUB = 0, 1, 3, 16, 18, 250
 # The newest versions of Kafka 2.1 by API key, for all requests of a mirror.
 KAFKA_2_1 = {1: 10, 2: 4, 3: 7, 9: 5, 16: 2, 17: 1, 18: 2, 29: 1, 32: 2, 36: 0}
 

@@ -1,13 +1,17 @@
 """An idempotent producer whose batches in flight meet a passing error."""
 
 import signal
+import struct
+import subprocess
+import threading
 import time
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Producer, TopicCollection
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import WITHOUT_BALANCER, Cluster
+from relays import PRODUCE, Relay
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 
@@ -46,3 +50,46 @@ def test_librdkafka_writes_no_record_twice_when_too_few_replicas_are_in_sync_for
     assert errors == [None] * 4
     stored = cluster.dmq("consume", "events", "--exit")
     assert stored.split() == ["first", "appended", "refused", "after-the-gap"]
+
+
+class FirstBatchGoesAstray(Relay):
+    """Has the first batch refused where its partition does not see it, and holds that response back."""
+
+    def __init__(self):
+        super().__init__()
+        self.topic_id = b""
+        self.is_refused, self.may_respond = threading.Event(), threading.Event()
+
+    def respond(self, request, pass_on):
+        if int.from_bytes(request[:2]) != PRODUCE or self.is_refused.is_set():
+            return pass_on(request)
+        unknown = self.topic_id[::-1]
+        response = pass_on(request.replace(self.topic_id, unknown))
+        assert unknown in response
+        self.is_refused.set()
+        self.may_respond.wait(PATIENCE_SECONDS)
+        return response.replace(unknown, self.topic_id)
+
+
+@pytest.mark.seconds(2)
+def test_the_swift_client_keeps_its_order_when_its_first_batch_fails_elsewhere(system):
+    with FirstBatchGoesAstray() as relay:
+        cluster = Cluster(system, WITHOUT_BALANCER, voters=1, starts=False)
+        cluster.start_behind(relay, 1)
+        admin = AdminClient({"bootstrap.servers": relay.address, "log_level": 0})
+        admin.create_topics([NewTopic("events", 1, 1)])["events"].result()
+        cluster.dmq("consume", "events", "--exit")
+        identity = admin.describe_topics(TopicCollection(["events"]))["events"].result().topic_id
+        relay.topic_id = struct.pack(
+            ">qq", identity.get_most_significant_bits(), identity.get_least_significant_bits()
+        )
+        command = [system.dmq, "produce", "events", "-b", relay.address]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, text=True) as producer:
+            print("first", file=producer.stdin, flush=True)
+            assert relay.is_refused.wait(PATIENCE_SECONDS)
+            print("second", file=producer.stdin, flush=True)
+            # The second batch leaves after the linger time.
+            time.sleep(0.5)
+            relay.may_respond.set()
+        assert producer.returncode == 0
+        assert cluster.dmq("consume", "events", "--exit").split() == ["first", "second"]

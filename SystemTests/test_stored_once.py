@@ -12,12 +12,10 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import NODES, WITHOUT_BALANCER, Cluster
 from numbered_producers import KINDS, NumberedProducer, advance, expect_once_and_in_order, read_numbers
-from relays import FETCH, Relay
+from relays import FETCH, PRODUCE, Relay
 from scripts.waiting import PATIENCE_SECONDS
 
 pytestmark = [pytest.mark.release, pytest.mark.lanes(8)]
-
-PRODUCE = 0
 
 
 def restart_some(cluster, chance):
