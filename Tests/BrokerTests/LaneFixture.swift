@@ -1,6 +1,5 @@
 import Base
 import ClusterMetadata
-import LogStorage
 import NodeLinks
 import RecordFormat
 import Replication
@@ -11,6 +10,7 @@ import Transport
 
 @testable import Broker
 @testable import BrokerCore
+@testable import LogStorage
 
 /// A lane without a node, on a simulated disk and with a simulated clock. The test's own thread runs its
 /// turns.

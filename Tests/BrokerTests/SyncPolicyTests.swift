@@ -7,12 +7,13 @@ import Testing
 
 @testable import Broker
 @testable import BrokerCore
+@testable import LogStorage
 
 /// The clock of these nodes moves only when a test moves it, so a delayed sync never begins by itself.
 @Suite("When a lane syncs")
 struct SyncPolicyTests {
     private static func large() -> BufferSlice {
-        TestBatches.batch(value: [UInt8](repeating: 7, count: SyncPolicy.Producer.bulkByteCount))
+        TestBatches.batch(value: [UInt8](repeating: 7, count: BulkProducer.bulkByteCount))
     }
 
     /// A node that has just synced the first record of `events`.
@@ -114,7 +115,7 @@ struct SyncPolicyTests {
 
     @Test("A producer has room between five requests in flight and three quarters of the most that it had")
     func window() {
-        var window = SyncPolicy.Producer()
+        var window = BulkProducer()
         #expect((1...40).filter { window.hasRoom(inFlight: $0) }.isEmpty)
         #expect((1...40).filter { window.hasRoom(inFlight: $0) } == Array(6...30))
     }

@@ -1,12 +1,12 @@
 import Base
 import Foundation
-import LogStorage
 import RecordFormat
 import SystemIO
 import Testing
 import TextFormats
 
 @testable import DumpLogProgram
+@testable import LogStorage
 
 @Suite("dmq-dump-log on logs of dmq")
 struct DumpLogOwnLogTests {

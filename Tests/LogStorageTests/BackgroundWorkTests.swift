@@ -112,7 +112,7 @@ struct BackgroundWorkTests {
         busy.node.disk.install(
             DiskFaultPlan([DiskFault([.sync], trigger: .nth(1), effect: .fail(.inputOutput))]))
         busy.node.disk.beforeOperation = { [weak log] operation, _ in
-            if operation == .sync { log?.cancelCleaning() }
+            if operation == .sync { log?.cleaning.cancelRound() }
         }
         busy.cleaner.runNext()
         #expect(busy.failures.map(\.errno) == [.inputOutput])
@@ -150,16 +150,16 @@ struct BackgroundWorkTests {
         let busy = try BusyLog()
         try busy.append(30)
         try busy.manager.checkpoint()
-        try busy.log.setPurgedEndOffset(Offset(7))
+        try busy.log.compaction.setPurgedEndOffset(Offset(7))
         busy.compact()
         _ = try busy.beginMove()
-        #expect(try !busy.log.isBeingCleaned && busy.log.cleanability() == nil)
+        #expect(try !busy.log.compaction.isRunning && busy.log.compaction.cleanability() == nil)
         busy.manager.cancelMove(of: BusyLog.partition)
-        #expect(try busy.log.cleanability() != nil)
+        #expect(try busy.log.compaction.cleanability() != nil)
         _ = try busy.beginMove()
         _ = try busy.manager.finishMove(of: BusyLog.partition, id: (1, 2))
         try busy.node.restart(power: true)
-        #expect(try busy.log.purgedEndOffset == Offset(7))
+        #expect(try busy.log.compaction.purgedEndOffset == Offset(7))
     }
 
     @Test("a swap that has begun ends before a move reads the log")
@@ -173,7 +173,7 @@ struct BackgroundWorkTests {
         busy.cleaner.runNext()
         busy.compact()
         let byteCount = try busy.log.byteCount
-        _ = try busy.beginMove()
+        _ = try busy.beginMove().nextSlice(maximumByteCount: 1)
         #expect(try busy.log.byteCount < byteCount)
     }
 
@@ -202,7 +202,7 @@ struct BackgroundWorkTests {
             default: busy.compact()
             }
             try #require(busy.failures == [], "seed \(seed)")
-            #expect(try busy.log.uncleanableReason == nil, "seed \(seed)")
+            #expect(try busy.log.compaction.uncleanableReason == nil, "seed \(seed)")
         }
         #expect(try busy.foundValues() == busy.expected, "seed \(seed)")
     }

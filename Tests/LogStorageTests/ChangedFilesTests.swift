@@ -26,7 +26,7 @@ struct ChangedFilesTests {
             try node.disk.mount().createDirectory("/one/t-0.\(String(repeating: "a", count: 32))-\(beside)")
         }
         try node.start()
-        #expect(try node.log.logEndOffset == Offset(25) && node.log.firstDamagedOffset == .zero)
+        #expect(try node.log.logEndOffset == Offset(25) && node.log.repairs.firstDamagedOffset == .zero)
     }
 
     @Test("what stays behind when a log is moved by hand does not displace it", arguments: [false, true])
@@ -55,7 +55,7 @@ struct ChangedFilesTests {
         let base: Int64 = kind == "swap" ? 0 : 10
         try node.put([node.segment(base) + (kind == "swap" ? ".swap" : ""): old[node.segment(base)] ?? []])
         try node.start()
-        #expect(try node.served == Array(0..<35) && node.log.damagedParts.isEmpty)
+        #expect(try node.served == Array(0..<35) && node.log.repairs.damagedParts.isEmpty)
         #expect(node.kept == Set(Int(base)..<Int(base) + 10))
     }
 
@@ -68,7 +68,7 @@ struct ChangedFilesTests {
         node.stop()
         try node.put(old)
         try node.start()
-        #expect(try node.log.segmentCount == 2 && node.log.damagedParts.isEmpty)
+        #expect(try node.log.segmentCount == 2 && node.log.repairs.damagedParts.isEmpty)
     }
 
     @Test("retention does not judge missing records by the age of their file")
@@ -107,7 +107,7 @@ struct ChangedFilesTests {
         try node.remove("/one/t-0/")
         try node.put(backup)
         try node.start()
-        #expect(try node.log.firstDamagedOffset == (isOnlyCopy ? nil : Offset(15)))
+        #expect(try node.log.repairs.firstDamagedOffset == (isOnlyCopy ? nil : Offset(15)))
         #expect(try node.log.logEndOffset == Offset(isOnlyCopy ? 15 : 15 + 10 * Int64(laterRunCount)))
         #expect(node.disk.allPaths.contains { $0.contains("-stray") } == isOnlyCopy)
     }
@@ -137,7 +137,7 @@ struct ChangedFilesTests {
         try node.remove(node.segment(20))
         for _ in 0..<2 {
             try node.start()
-            #expect(try node.log.damagedRanges == [Offset(20)..<Offset(25)])
+            #expect(try node.log.repairs.damagedRanges == [Offset(20)..<Offset(25)])
             try node.manager.checkpoint()
         }
     }
@@ -161,7 +161,7 @@ struct ChangedFilesTests {
         // The second start has an inventory again.
         for _ in 0..<2 {
             try node.start()
-            #expect(try node.log.firstDamagedOffset == (isCut ? Offset(Int64(10 + keptCount)) : nil))
+            #expect(try node.log.repairs.firstDamagedOffset == (isCut ? Offset(Int64(10 + keptCount)) : nil))
             node.stop()
         }
     }
@@ -187,7 +187,7 @@ struct ChangedFilesTests {
             #expect(node.files(node.segment(0)).isEmpty)
             node.disk.setCapacity(nil)
             try node.start()
-            #expect(try node.log.damagedParts.isEmpty && node.served == Array(20..<25))
+            #expect(try node.log.repairs.damagedParts.isEmpty && node.served == Array(20..<25))
         }
         try node.manager.checkpoint()
         node.manager.maintain()

@@ -66,7 +66,7 @@ struct CheckpointRoundTests {
         #expect(round.needsFiles)
         try round.writeFiles()
         try node.manager.finish(round)
-        #expect(log.checkpointedRecoveryPoint == Offset(10))
+        #expect(log.checkpoints.recoveryPoint == Offset(10))
         #expect(!round.needsFiles)
     }
 
@@ -88,7 +88,7 @@ struct CheckpointRoundTests {
         try cut(at: 2)
         try round.writeFiles()
         try node.manager.finish(round)
-        #expect(log.checkpointedRecoveryPoint <= Offset(4))
+        #expect(log.checkpoints.recoveryPoint <= Offset(4))
         #expect(node.store.directories[0].checkpoints[partition].recoveryPoint ?? .zero <= Offset(4))
         #expect(try snapshots(node).allSatisfy { $0 != Offset(10) })
         let names = try node.fileSystem.contents(ofDirectory: "/one/t-0").map(\.name)

@@ -65,7 +65,7 @@ struct CleanerCrashTests {
         #expect(log.producers.firstUndecidedOffset == nil)
         // With the checkpoint of before the round, or of after it, the next round comes to the same end.
         log.advanceHighWatermark(to: end)
-        try log.noteCheckpointed(try log.prepareCheckpoint())
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
         log.cleaning.restore(.zero)
         if try workload.clean() != nil {
             let compacted = try records(in: batches(of: log))
@@ -82,7 +82,7 @@ struct CleanerCrashTests {
             let workload = try workload(seed: seed)
             let expected = producers(workload.log)
             let end = workload.log.logEndOffset
-            let point = workload.log.checkpointedRecoveryPoint
+            let point = workload.log.checkpoints.recoveryPoint
             workload.fixture.disk.install(.losingPower(atChange: change))
             #expect(throws: (any Error).self) { try workload.clean() }
             workload.fixture.disk.liftFaults()
@@ -102,7 +102,7 @@ struct CleanerCrashTests {
             let workload = try workload(seed: seed)
             let expected = producers(workload.log)
             let end = workload.log.logEndOffset
-            let point = workload.log.checkpointedRecoveryPoint
+            let point = workload.log.checkpoints.recoveryPoint
             workload.fixture.disk.install(
                 .losingPower(atChange: Int(generator.next() % 200) + 1))
             _ = try? workload.clean()
@@ -128,7 +128,7 @@ struct CleanerCrashTests {
             let workload = try workload(seed: seed)
             let expected = producers(workload.log)
             let end = workload.log.logEndOffset
-            let point = workload.log.checkpointedRecoveryPoint
+            let point = workload.log.checkpoints.recoveryPoint
             workload.fixture.disk.install(.failing(change: change))
             do {
                 _ = try workload.clean()
@@ -150,7 +150,7 @@ struct CleanerCrashTests {
             let workload = try workload(seed: seed)
             let log = workload.log
             let round = CleaningRound(
-                try log.planCleaning(try #require(try log.cleanability())),
+                try log.compaction.plan(try #require(try log.compaction.cleanability())),
                 configuration: CleanerWorkload.small(),
                 throttle: DiskThrottle(
                     bytesPerSecond: nil, timeSource: workload.fixture.clock, wait: { _ in }),
@@ -164,7 +164,7 @@ struct CleanerCrashTests {
             var failure: CleaningError?
             do {
                 while case .group(let group) = try round.next() {
-                    let isCommitted = try log.commit(group, of: round.plan)
+                    let isCommitted = try log.compaction.commit(group, of: round.plan)
                     #expect(isCommitted)
                 }
             } catch {
@@ -173,8 +173,8 @@ struct CleanerCrashTests {
             workload.fixture.disk.liftFaults()
             guard let failure else { break }
             #expect(failure.isPassing)
-            log.endCleaning(round.plan, because: failure)
-            #expect(log.uncleanableReason == nil)
+            log.compaction.end(round.plan, because: failure)
+            #expect(log.compaction.uncleanableReason == nil)
             #expect(workload.fixture.directory.failure == nil)
             #expect(try states.contains(batches(of: log)))
             #expect(try leftovers(workload) == [])
@@ -189,7 +189,7 @@ struct CleanerCrashTests {
         let log = workload.log
         let before = try batches(of: log)
         let round = CleaningRound(
-            try log.planCleaning(try #require(try log.cleanability())),
+            try log.compaction.plan(try #require(try log.compaction.cleanability())),
             configuration: CleanerWorkload.small(),
             throttle: DiskThrottle(
                 bytesPerSecond: nil, timeSource: workload.fixture.clock, wait: { _ in }),
@@ -201,10 +201,10 @@ struct CleanerCrashTests {
                     [.rename], paths: .hasSuffix(".cleaned"), trigger: .nth(rename),
                     effect: .fail(.noSpace))
             ]))
-        let error = #expect(throws: LogError.self) { try log.commit(group, of: round.plan) }
+        let error = #expect(throws: LogError.self) { try log.compaction.commit(group, of: round.plan) }
         workload.fixture.disk.liftFaults()
         #expect(workload.fixture.directory.failure == nil)
-        log.endCleaning(round.plan, because: .log(try #require(error)))
+        log.compaction.end(round.plan, because: .log(try #require(error)))
         #expect(try batches(of: log) == before)
         #expect(try leftovers(workload) == [])
         _ = try #require(try workload.clean())

@@ -39,19 +39,19 @@ struct CleanerGoldenTests {
         fixture.settle()
         try log.syncNow()
         log.advanceHighWatermark(to: log.logEndOffset)
-        try log.noteCheckpointed(try log.prepareCheckpoint())
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
     }
 
     private func clean(_ log: PartitionLog, _ fixture: LogFixture) throws -> CleaningSummary {
         let round = CleaningRound(
-            try log.planCleaning(try #require(try log.cleanability())), configuration: CleanerConfiguration(),
+            try log.compaction.plan(try #require(try log.compaction.cleanability())), configuration: CleanerConfiguration(),
             throttle: DiskThrottle(bytesPerSecond: nil, timeSource: fixture.clock, wait: { _ in }),
             secret: (7, 8))
         while true {
             switch try round.next() {
-            case .group(let group): #expect(try log.commit(group, of: round.plan))
+            case .group(let group): #expect(try log.compaction.commit(group, of: round.plan))
             case .finished(let summary):
-                log.finishCleaning(round.plan, summary)
+                log.compaction.finish(round.plan, summary)
                 return summary
             }
         }
@@ -63,7 +63,7 @@ struct CleanerGoldenTests {
         let before = try batches(of: log)
         try seal(log, fixture)
         // Only what Kafka has compacted: up to 450.
-        try log.noteCheckpointed(RecoveryPoint(recoveryPoint: Offset(450), logStartOffset: .zero))
+        try log.checkpoints.noteWritten(RecoveryPoint(recoveryPoint: Offset(450), logStartOffset: .zero))
         let summary = try clean(log, fixture)
         #expect(summary.endOffset == Offset(450))
         let after = try batches(of: log)
@@ -78,7 +78,7 @@ struct CleanerGoldenTests {
     @Test("a log of Kafka's, compacted by us from its cleaner offset on, holds the latest record of each key")
     func compactedFurther() throws {
         let (fixture, log) = try open("golden-compacted-0", end: 600)
-        log.restoreFirstDirtyOffset(Offset(450))
+        log.compaction.restoreFirstDirtyOffset(Offset(450))
         let before = try records(in: batches(of: log))
         try seal(log, fixture)
         let summary = try clean(log, fixture)
@@ -113,8 +113,8 @@ struct CleanerGoldenTests {
         #expect(try records(in: batches(of: log)) == expected)
         #expect(try records(in: stored).count > expected.count)
         let unstable = log.producers.firstUndecidedOffset
-        try log.rebuildProducers(upTo: log.logEndOffset)
+        log.takeProducers(try ProducerReplay(of: log).run(upTo: log.logEndOffset))
         #expect(log.producers.firstUndecidedOffset == unstable)
-        #expect(log.uncleanableReason == nil)
+        #expect(log.compaction.uncleanableReason == nil)
     }
 }

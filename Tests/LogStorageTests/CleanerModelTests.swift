@@ -37,7 +37,7 @@ struct CleanerModelTests {
         where name.name.hasSuffix(".snapshot") {
             try workload.fixture.fileSystem.remove("\(log.path)/\(name.name)")
         }
-        try log.rebuildProducers(upTo: log.logEndOffset)
+        log.takeProducers(try ProducerReplay(of: log).run(upTo: log.logEndOffset))
         #expect(log.producers.firstUndecidedOffset == unstable)
         for entry in before {
             let again = try #require(log.producers.entry(of: entry.producerID))
@@ -75,12 +75,12 @@ struct CleanerModelTests {
         for _ in 0..<200 { try workload.step() }
         try workload.endAllTransactions()
         try workload.settle()
-        let end = try #require(try workload.log.cleanability()).endOffset
+        let end = try #require(try workload.log.compaction.cleanability()).endOffset
         var rounds = 0
-        while workload.log.firstDirtyOffset < end {
-            let before = workload.log.firstDirtyOffset
+        while workload.log.compaction.firstDirtyOffset < end {
+            let before = workload.log.compaction.firstDirtyOffset
             _ = try #require(try workload.clean(dedupeByteCount: 6 * OffsetMap.slotByteCount))
-            #expect(workload.log.firstDirtyOffset > before)
+            #expect(workload.log.compaction.firstDirtyOffset > before)
             try check(workload)
             rounds += 1
         }
@@ -103,7 +103,7 @@ struct CleanerModelTests {
         #expect(workload.log.logEndOffset == end)
         #expect(workload.log.damage.isEmpty)
         #expect(workload.log.producers.firstUndecidedOffset == unstable)
-        #expect(workload.log.firstDirtyOffset == .zero)
+        #expect(workload.log.compaction.firstDirtyOffset == .zero)
         try check(workload)
     }
 
@@ -165,7 +165,7 @@ struct CleanerModelTests {
         let times = left.map(\.timestamp.rawValue)
         for target in stride(from: times[0] - 100, through: times[times.count - 1] + 100, by: 37) {
             let expected = left.first { $0.timestamp.rawValue >= target }
-            let found = try workload.log.offset(forTimestamp: Timestamp(target), limit: .logEnd)
+            let found = try workload.log.search.offset(forTimestamp: Timestamp(target), limit: .logEnd)
             #expect(found?.offset == expected?.offset)
         }
     }

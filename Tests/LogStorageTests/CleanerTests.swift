@@ -161,19 +161,19 @@ struct CleanerTests {
         try workload.log.roll()
         workload.fixture.settle()
         let log = workload.log
-        #expect(try #require(try log.cleanability()).segmentCount == 0)
+        #expect(try #require(try log.compaction.cleanability()).segmentCount == 0)
         log.advanceHighWatermark(to: log.logEndOffset)
-        #expect(try #require(try log.cleanability()).segmentCount == 0)
+        #expect(try #require(try log.compaction.cleanability()).segmentCount == 0)
         try log.syncNow()
-        try log.noteCheckpointed(RecoveryPoint(recoveryPoint: Offset(19), logStartOffset: .zero))
-        #expect(try #require(try log.cleanability()).segmentCount == 0)
-        try log.noteCheckpointed(try log.prepareCheckpoint())
-        #expect(try #require(try log.cleanability()).endOffset == Offset(20))
+        try log.checkpoints.noteWritten(RecoveryPoint(recoveryPoint: Offset(19), logStartOffset: .zero))
+        #expect(try #require(try log.compaction.cleanability()).segmentCount == 0)
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
+        #expect(try #require(try log.compaction.cleanability()).endOffset == Offset(20))
         try workload.endTransaction(of: 3, isAbort: false)
         workload.fixture.settle()
-        #expect(try #require(try log.cleanability()).endOffset == Offset(20))
+        #expect(try #require(try log.compaction.cleanability()).endOffset == Offset(20))
         log.advanceHighWatermark(to: log.logEndOffset)
-        #expect(try #require(try log.cleanability()).endOffset == Offset(21))
+        #expect(try #require(try log.compaction.cleanability()).endOffset == Offset(21))
         try log.syncNow()
     }
 
@@ -186,11 +186,11 @@ struct CleanerTests {
         }
         _ = try #require(try workload.clean())
         let log = workload.log
-        #expect(log.firstDirtyOffset == Offset(30))
+        #expect(log.compaction.firstDirtyOffset == Offset(30))
         for _ in 0..<10 { try put(workload, "x", "1") }
         try seal(workload)
-        let plan = try log.planCleaning(try #require(try log.cleanability()))
-        #expect(try log.cleanability() == nil)
+        let plan = try log.compaction.plan(try #require(try log.compaction.cleanability()))
+        #expect(try log.compaction.cleanability() == nil)
         let round = CleaningRound(
             plan, configuration: CleanerWorkload.small(),
             throttle: DiskThrottle(
@@ -199,23 +199,18 @@ struct CleanerTests {
         guard case .group(let group) = try round.next() else {
             return #expect(Bool(false), "nothing to compact")
         }
-        let keeper = RecordingKeeper()
-        log.recoveryPointKeeper = keeper
+        let files = try DirectoryCheckpoints(directory: log.directory, .init())
+        files.update(log.partition) { $0.recoveryPoint = log.logEndOffset }
+        log.checkpointed.files = files
         // Compaction left nothing before it.
         #expect(try log.truncate(to: Offset(20)) == .zero)
-        #expect(keeper.lowered == [.zero])
-        #expect(log.firstDirtyOffset == .zero && log.checkpointedRecoveryPoint == .zero)
-        #expect(try !log.commit(group, of: plan))
+        #expect(files[log.partition].recoveryPoint == .zero)
+        #expect(log.compaction.firstDirtyOffset == .zero && log.checkpoints.recoveryPoint == .zero)
+        #expect(try !log.compaction.commit(group, of: plan))
         #expect(throws: CleaningError.self) { _ = try round.next() }
-        #expect(!log.isBeingCleaned)
+        #expect(!log.compaction.isRunning)
         let names = try workload.fixture.fileSystem.contents(ofDirectory: log.path).map(\.name)
         #expect(!names.contains { $0.hasSuffix(".cleaned") || $0.hasSuffix(".swap") })
-    }
-
-    private final class RecordingKeeper: RecoveryPointKeeper {
-        var lowered: [Offset] = []
-        func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) { lowered.append(offset) }
-        func writeLogStart(of log: PartitionLog, at offset: Offset) {}
     }
 
     @Test("retention takes segments from a round: it is given up, and the next one does without them")
@@ -226,7 +221,7 @@ struct CleanerTests {
             try seal(workload)
         }
         let log = workload.log
-        let plan = try log.planCleaning(try #require(try log.cleanability()))
+        let plan = try log.compaction.plan(try #require(try log.compaction.cleanability()))
         let round = CleaningRound(
             plan, configuration: CleanerWorkload.small(),
             throttle: DiskThrottle(
@@ -238,11 +233,11 @@ struct CleanerTests {
         var configuration = log.configuration
         configuration.retentionByteCount = log.byteCount / 2
         log.updateConfiguration(configuration)
-        #expect(try log.deleteOldSegments() > 0)
-        #expect(try !log.commit(group, of: plan))
-        log.endCleaning(plan, because: .cancelled)
+        #expect(try log.retention.deleteOldSegments() > 0)
+        #expect(try !log.compaction.commit(group, of: plan))
+        log.compaction.end(plan, because: .cancelled)
         let start = log.logStartOffset
-        #expect(log.firstDirtyOffset == start)
+        #expect(log.compaction.firstDirtyOffset == start)
         _ = try #require(try workload.clean())
         #expect(try records(in: batches(of: log)) == workload.model.records.filter { $0.offset >= start })
     }
@@ -254,23 +249,23 @@ struct CleanerTests {
         try put(workload, "a", "2", producer: 9)
         try workload.endTransaction(of: 9, isAbort: true)
         try seal(workload)
-        for segment in workload.log.segments.all { segment.releaseFiles() }
+        for segment in workload.log.segments.all { segment.files.release() }
         try workload.fixture.fileSystem.remove("\(LogFixture.path)/00000000000000000000.txnindex")
         let log = workload.log
         // The checksum of the index shows the loss first, but an adopted log has none.
-        #expect(throws: LogError.self) { try log.planCleaning(try #require(try log.cleanability())) }
+        #expect(throws: LogError.self) { try log.compaction.plan(try #require(try log.compaction.cleanability())) }
         for segment in log.segments.all { segment.health.digests = nil }
         let before = try batches(of: log)
-        let plan = try log.planCleaning(try #require(try log.cleanability()))
+        let plan = try log.compaction.plan(try #require(try log.compaction.cleanability()))
         let round = CleaningRound(
             plan, configuration: CleanerWorkload.small(),
             throttle: DiskThrottle(
                 bytesPerSecond: nil, timeSource: workload.fixture.clock, wait: { _ in }),
             secret: (0, 0))
         let error = #expect(throws: CleaningError.self) { _ = try round.next() }
-        log.endCleaning(plan, because: try #require(error))
-        #expect(log.uncleanableReason?.contains("producer 9") == true)
-        #expect(try log.cleanability() == nil)
+        log.compaction.end(plan, because: try #require(error))
+        #expect(log.compaction.uncleanableReason?.contains("producer 9") == true)
+        #expect(try log.compaction.cleanability() == nil)
         #expect(try batches(of: log) == before)
         #expect(workload.fixture.sink.lines(atLeast: .error).count == 1)
     }
@@ -280,9 +275,9 @@ struct CleanerTests {
         let workload = try workload()
         for _ in 0..<10 { try put(workload, "a", "1") }
         try seal(workload)
-        workload.log.restoreFirstDirtyOffset(Offset(10))
-        #expect(workload.log.firstDirtyOffset == Offset(10))
-        workload.log.restoreFirstDirtyOffset(Offset(11))
-        #expect(workload.log.firstDirtyOffset == .zero)
+        workload.log.compaction.restoreFirstDirtyOffset(Offset(10))
+        #expect(workload.log.compaction.firstDirtyOffset == Offset(10))
+        workload.log.compaction.restoreFirstDirtyOffset(Offset(11))
+        #expect(workload.log.compaction.firstDirtyOffset == .zero)
     }
 }

@@ -196,7 +196,7 @@ final class CleanerWorkload {
         fixture.settle()
         try log.syncNow()
         log.advanceHighWatermark(to: log.logEndOffset)
-        try log.noteCheckpointed(try log.prepareCheckpoint())
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
     }
 
     /// A round, all of whose groups are committed; nil when nothing is due. The model follows.
@@ -204,11 +204,11 @@ final class CleanerWorkload {
     func clean(
         dedupeByteCount: Int = 1 << 20, betweenSteps: () throws -> Void = {}
     ) throws -> CleaningSummary? {
-        guard let cleanability = try log.cleanability(), cleanability.isDue(log.configuration) else {
+        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(log.configuration) else {
             return nil
         }
         let round = CleaningRound(
-            try log.planCleaning(cleanability), configuration: Self.small(dedupeByteCount),
+            try log.compaction.plan(cleanability), configuration: Self.small(dedupeByteCount),
             throttle: DiskThrottle(bytesPerSecond: nil, timeSource: fixture.clock, wait: { _ in }),
             secret: (1, 2))
         while true {
@@ -216,10 +216,10 @@ final class CleanerWorkload {
             switch try round.next() {
             case .group(let group):
                 try betweenSteps()
-                let isCommitted = try log.commit(group, of: round.plan)
+                let isCommitted = try log.compaction.commit(group, of: round.plan)
                 precondition(isCommitted)
             case .finished(let summary):
-                log.finishCleaning(round.plan, summary)
+                log.compaction.finish(round.plan, summary)
                 follow(round.plan, summary)
                 return summary
             }
@@ -242,10 +242,10 @@ final class CleanerWorkload {
 
     /// A new process after a crash or a stop.
     func reopen(recoveryPoint: Offset?, clean: Bool = false) throws {
-        let firstDirty = log.firstDirtyOffset
+        let firstDirty = log.compaction.firstDirtyOffset
         fixture.mountAgain()
         log = try fixture.open(recoveryPoint: recoveryPoint, clean: clean)
-        log.restoreFirstDirtyOffset(firstDirty)
+        log.compaction.restoreFirstDirtyOffset(firstDirty)
     }
 }
 

@@ -43,7 +43,7 @@ struct ColdReadTests {
 
         /// Closes sealed segments and empties the page cache. Afterwards only loads may read from the disk.
         func evictAll() {
-            for _ in 0..<2 { log.releaseUnusedFiles() }
+            for _ in 0..<2 { log.files.releaseUnused() }
             fixture.clock.advance(milliseconds: 10_000)
             cache = fixture.disk.emptyPageCache()
             cache.onColdRead = { [unowned self] in #expect(isLoading, "the lane has read \($0) at \($1)") }
@@ -111,7 +111,7 @@ struct ColdReadTests {
             for wanted in [Offset(offset), Offset(offset - 7)] {
                 #expect(try reader.fetch(from: wanted, byteCount: 1).firstOffset == wanted)
             }
-            #expect(reader.log.segments.all.count { $0.openedFile != nil } <= 6)
+            #expect(reader.log.segments.all.count { $0.files.openedFile != nil } <= 6)
         }
     }
 
@@ -144,12 +144,12 @@ struct ColdReadTests {
         for segment in log.segments.all.dropLast() { segment.knownLargestTimestamp = nil }
         reader.evictAll()
         let found = try reader.complete {
-            try log.offset(forTimestamp: Timestamp(1040), limit: .logEnd, access: $0)
+            try log.search.offset(forTimestamp: Timestamp(1040), limit: .logEnd, access: $0)
         }
         #expect(found?.offset == Offset(40))
         reader.evictAll()
         #expect(
-            try reader.complete { try log.offsetOfMaximumTimestamp(limit: .logEnd, access: $0) }?.offset
+            try reader.complete { try log.search.offsetOfMaximumTimestamp(limit: .logEnd, access: $0) }?.offset
                 == Offset(81))
         reader.evictAll()
         let before = reader.loadCount
@@ -158,7 +158,7 @@ struct ColdReadTests {
         }
         #expect(aborted.map(\.lastOffset) == [Offset(61)] && reader.loadCount == before + 1)
         reader.evictAll()
-        #expect(try reader.complete { try log.unreadRecords(from: .zero, access: $0) }.count == 80)
+        #expect(try reader.complete { try log.search.unreadRecords(from: .zero, access: $0) }.count == 80)
     }
 
     @Test("a reader at the end of the log asks the kernel once, and again only after a pause")
@@ -196,7 +196,7 @@ struct ColdReadTests {
         #expect(hasSecond || largest < 11 << 20)
         #expect(reader.cache.byteCount < 8 << 20)
         let end = reader.log.byteCount
-        #expect(try reader.log.segments.active.file().isCached(end - ReadBudget.tailByteCount..<end))
+        #expect(try reader.log.segments.active.files.file().isCached(end - ReadBudget.tailByteCount..<end))
     }
 
     @Test("loads pause and slices are small only while the directory takes appends")

@@ -9,7 +9,7 @@ struct CongestionTests {
     private let fixture: JournalFixture
 
     init() throws {
-        fixture = try JournalFixture(logCount: 3, offloadsWrites: true)
+        fixture = try JournalFixture(logCount: 3, threadUse: .forAllCalls)
         var settings = fixture.logs[0].configuration
         (settings.segmentByteCount, settings.maximumBatchByteCount) = (20 << 20, 20 << 20)
         fixture.logs[0].updateConfiguration(settings)
@@ -21,7 +21,7 @@ struct CongestionTests {
         fixture.lane.flush()
     }
 
-    private var congested: [Bool] { fixture.logs.map { $0.commit.isCongested } }
+    private var congested: [Bool] { fixture.logs.map { $0.writer.executor.isCongested } }
 
     @Test("behind an overdue write, appends are refused from 16 MiB on until the disk has caught up")
     func refusal() throws {

@@ -51,7 +51,7 @@ struct CrashHoleTests {
         var log = try fixture.open()
         try append(20, to: log, fixture, durably: true)
         log.advanceHighWatermark(to: log.logEndOffset)
-        #expect(try log.deleteOldSegments() > 3)
+        #expect(try log.retention.deleteOldSegments() > 3)
         _ = fixture.disk.crash(&generator, mode: CrashMode(data: .keepAll, directories: .subset))
         fixture.mountAgain()
         log = try fixture.open(recoveryPoint: generator.chance(1, in: 2) ? nil : Offset(20))
@@ -77,7 +77,7 @@ struct CrashHoleTests {
         _ = try #require(try workload.clean())
         // 1 and 2 are gone.
         #expect(try workload.log.truncate(to: Offset(2)) == Offset(1))
-        let point = workload.log.checkpointedRecoveryPoint
+        let point = workload.log.checkpoints.recoveryPoint
         #expect(point == Offset(1) && workload.log.writtenEndOffset == Offset(1))
         _ = workload.fixture.disk.crash(&workload.generator)
         try workload.reopen(recoveryPoint: point)
@@ -150,7 +150,7 @@ struct CrashHoleTests {
                 TestBatches.marker(isAbort: true, producerID: 5, producerEpoch: 0),
                 leaderEpoch: LeaderEpoch(0), origin: .coordinator, durably: true)
             try append(8, to: log, fixture, durably: true)
-            let point = try log.prepareCheckpoint().recoveryPoint
+            let point = try log.checkpoints.prepare().recoveryPoint
             #expect(point == Offset(10))
             _ = fixture.disk.crash(&generator)
             fixture.mountAgain()
@@ -162,7 +162,7 @@ struct CrashHoleTests {
             fixture.mountAgain()
             log = try fixture.open(recoveryPoint: point)
             #expect(try log.abortedTransactions(from: .zero, upTo: point).count == 1, "seed \(seed)")
-            let latest = try log.offset(forTimestamp: Timestamp(4000), limit: .logEnd)
+            let latest = try log.search.offset(forTimestamp: Timestamp(4000), limit: .logEnd)
             #expect(latest?.offset == .zero, "seed \(seed)")
         }
     }
@@ -268,11 +268,12 @@ struct CrashHoleTests {
             ]))
         #expect(throws: LogError.self) { try log.truncate(to: Offset(5)) }
         node.disk.liftFaults()
+        // The first truncation is owed, and ends before this one.
         try log.truncate(to: Offset(6))
         try node.restart(power: true)
         let found = try #require(node.manager[partition])
-        #expect(found.damage.isEmpty && found.logEndOffset == Offset(6))
-        #expect(found.checkpointedRecoveryPoint <= Offset(6))
+        #expect(found.damage.isEmpty && found.logEndOffset == Offset(5))
+        #expect(found.checkpoints.recoveryPoint <= Offset(5))
     }
 
     @Test("an interrupted checkpoint leaves no recovery point without the log start of its time")

@@ -41,10 +41,10 @@ struct DamageTruncationTests {
     func truncation(byte: Int?, offset: Int64) throws {
         let fixture = try LogFixture()
         let log = try damagedLog(fixture, byte: byte)
-        #expect(log.firstDamagedOffset == Offset(20) && log.logEndOffset == Offset(200))
+        #expect(log.repairs.firstDamagedOffset == Offset(20) && log.logEndOffset == Offset(200))
         let end = min(offset, 20)
         #expect(try log.truncate(to: Offset(offset)) == Offset(end))
-        #expect(log.firstDamagedOffset == nil)
+        #expect(log.repairs.firstDamagedOffset == nil)
         try append(100, to: log, fixture)
         #expect(try values(of: log).map(\.offset) == Array(0..<(end + 100)))
     }
@@ -54,6 +54,6 @@ struct DamageTruncationTests {
         let fixture = try LogFixture()
         let log = try damagedLog(fixture, byte: 65)
         #expect(try log.truncate(to: Offset(150)) == Offset(150))
-        #expect(log.firstDamagedOffset == Offset(20))
+        #expect(log.repairs.firstDamagedOffset == Offset(20))
     }
 }

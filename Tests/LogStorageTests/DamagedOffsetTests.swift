@@ -32,7 +32,7 @@ struct DamagedOffsetTests {
         _ mask: Int64, at offset: Int64, of log: PartitionLog, _ fixture: LogFixture
     ) throws -> Offset {
         let segment = log.segments[try #require(log.segments.floorIndex(Offset(offset)))]
-        let batch = try #require(try log.locate(Offset(offset), in: segment, endPosition: segment.byteCount))
+        let batch = try #require(try LogReader(log: log).locate(Offset(offset), in: segment, endPosition: segment.byteCount))
         var writer = ByteWriter()
         writer.write(mask)
         fixture.disk.flipBits(of: segment.filePath, at: Int(batch.position), mask: writer.bytes)
@@ -97,7 +97,7 @@ struct DamagedOffsetTests {
         try append(to: log, fixture)
         #expect(try consume(log, from: 0, byteCount: 1 << 20) == nil)
         try flip(1 << 16, at: 20, of: log, fixture)
-        for _ in 0..<2 { log.releaseUnusedFiles() }
+        for _ in 0..<2 { log.files.releaseUnused() }
         #expect(try consume(log, from: 0, byteCount: 1 << 20) == 20)
     }
 
@@ -120,7 +120,7 @@ struct DamagedOffsetTests {
         // Recovery reads a segment without an index again.
         try fixture.fileSystem.remove(written.place.filePath(.offsetIndex, segment))
         let log = try restart(fixture)
-        #expect(log.firstDamagedOffset == Offset(place) && log.logEndOffset == Offset(Self.recordCount))
+        #expect(log.repairs.firstDamagedOffset == Offset(place) && log.logEndOffset == Offset(Self.recordCount))
     }
 
     @Test("the segment that ends at the recovery point is not trimmed behind the batch")
@@ -132,7 +132,7 @@ struct DamagedOffsetTests {
         try flip(1 << 16, at: end - 2, of: written, fixture)
         let log = try restart(fixture, recoveryPoint: end)
         #expect(try fixture.fileSystem.attributes(of: sealed.filePath)?.byteCount == sealed.byteCount)
-        #expect(log.firstDamagedOffset == Offset(end - 2))
+        #expect(log.repairs.firstDamagedOffset == Offset(end - 2))
     }
 
     @Test("compaction does not take an old record for the newest with its key")

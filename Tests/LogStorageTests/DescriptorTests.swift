@@ -80,8 +80,8 @@ struct DescriptorTests {
             fixture.settle()
             #expect(fixture.disk.openFileCount == log.segmentCount)
         }
-        #expect(log.segments.active.openedOffsetIndex?.entryCount ?? 0 > 0)
-        for segment in log.segments.all.dropLast() { segment.releaseFiles() }
+        #expect(log.segments.active.files.indexes?.offsets.entryCount ?? 0 > 0)
+        for segment in log.segments.all.dropLast() { segment.files.release() }
         #expect(fixture.disk.openFileCount == 1)
     }
 
@@ -96,7 +96,7 @@ struct DescriptorTests {
         try log.place.move(to: "/data/moved-0")
         // A new directory under the old name must not affect the moved log.
         try fixture.fileSystem.createDirectory(LogFixture.path)
-        let index = try #require(log.segments.active.openedOffsetIndex)
+        let index = try #require(log.segments.active.files.indexes?.offsets)
         for number in 1...600 { index.append(Offset(Int64(number) + 100), at: Int64(number) + 3000) }
         #expect(index.entryCount >= 600)
         try index.seal()

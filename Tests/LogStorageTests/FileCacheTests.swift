@@ -62,7 +62,7 @@ struct FileCacheTests {
         let log = node.logs[0]
         // As for segments of Kafka, which have no inventory.
         for segment in log.segments.all { segment.knownLargestTimestamp = nil }
-        #expect(try log.offset(forTimestamp: Timestamp(.max), limit: .logEnd) == nil)
+        #expect(try log.search.offset(forTimestamp: Timestamp(.max), limit: .logEnd) == nil)
         node.manager.maintain()
         expectBounded()
     }
@@ -102,8 +102,8 @@ struct FileCacheTests {
     func syncsFirst() throws {
         let log = try node.create(0)
         try write(to: [log, log, log])
-        #expect(!log.commit.isSegmentSynced)
-        while log.closeActiveSegment(startsSyncs: true) { node.settle() }
+        #expect(!log.writer.durability.isSegmentSynced)
+        while log.files.closeActiveSegment(startsSyncs: true) { node.settle() }
         #expect(budget.usedCount == 0 && node.disk.mappingCount == 0)
         let paths = [LogFileKind.log, .offsetIndex, .timeIndex].map { log.place.filePath($0, .zero) }
         let written = paths.map { node.disk.writtenBytes($0) }
@@ -117,8 +117,8 @@ struct FileCacheTests {
         try write(to: [log, log, log])
         node.disk.install(
             DiskFaultPlan([DiskFault([.sync], trigger: .from(number), effect: .fail(.inputOutput))]))
-        while log.closeActiveSegment(startsSyncs: true) { node.settle() }
-        #expect(log.directory.failure != nil && !log.segments.active.isSuspended)
+        while log.files.closeActiveSegment(startsSyncs: true) { node.settle() }
+        #expect(log.directory.failure != nil && log.segments.active.files.state != .suspended)
     }
 
     @Test("readers that hold their slices are refused before producers are")
@@ -177,21 +177,21 @@ struct FileCacheTests {
         let segment = log.segments[occasion == 3 ? 3 : 0]
         try log.place.fileSystem.remove(segment.filePath)
         switch occasion {
-        case 0: log.closeSealedSegments { _ in true }
-        case 1: log.releaseUnusedFiles()
+        case 0: log.files.closeSealedSegments { _ in true }
+        case 1: log.files.releaseUnused()
         case 2: _ = try values(of: log)
-        default: while log.closeActiveSegment(startsSyncs: true) { node.settle() }
+        default: while log.files.closeActiveSegment(startsSyncs: true) { node.settle() }
         }
-        #expect(log.firstSuspectOffset == segment.baseOffset)
+        #expect(log.repairs.firstSuspectOffset == segment.baseOffset)
         #expect(try values(of: log).count == 4)
     }
 
     @Test("closing looks only at open segments")
     func openOnly() throws {
         let log = try repairableLog()
-        log.closeSealedSegments { $0.baseOffset > .zero }
+        log.files.closeSealedSegments { $0.baseOffset > .zero }
         var seen: [Offset] = []
-        log.closeSealedSegments {
+        log.files.closeSealedSegments {
             seen.append($0.baseOffset)
             return true
         }
@@ -210,11 +210,11 @@ struct FileCacheTests {
     func refusedTimestamps() throws {
         let log = try repairableLog()
         let access = DiskAccess.memoryOnly(now: 1)
-        log.segments[0].releaseFiles()
+        log.segments[0].files.release()
         log.segments[0].knownLargestTimestamp = nil
         log.segments[0].cache.trust(.files, access)
         budget.add(Self.limit)
-        #expect(throws: LogError.self) { try log.requireTimestamps(access) }
+        #expect(throws: LogError.self) { try log.search.requireTimestamps(access) }
         #expect(budget.refusalCount == 1)
     }
 
@@ -248,13 +248,13 @@ struct FileCacheTests {
             case 3:
                 node.settle()
                 try restart(cleanly: generator.chance(1, in: 2))
-            case 4, 5: _ = log.closeActiveSegment(startsSyncs: true)
+            case 4, 5: _ = log.files.closeActiveSegment(startsSyncs: true)
             case 6, 7:
-                while log.closeActiveSegment(startsSyncs: true) { node.settle() }
-                log.closeSealedSegments { _ in true }
+                while log.files.closeActiveSegment(startsSyncs: true) { node.settle() }
+                log.files.closeSealedSegments { _ in true }
             case 8:
                 node.settle()
-                #expect(try values(of: log).count == counts[number] && log.firstSuspectOffset == nil)
+                #expect(try values(of: log).count == counts[number] && log.repairs.firstSuspectOffset == nil)
             default:
                 node.lane.poll(waitNanoseconds: 0)
                 _ = try log.appendAsLeader(

@@ -90,7 +90,7 @@ struct FileWorkTests {
         log.updateConfiguration(lane.settings)
         #expect(lane.manager.maintain() > 0)
         lane.threads.runAll()
-        #expect(log.segmentCount > 1 && log.segments.all.dropLast().allSatisfy { $0.openedFile == nil })
+        #expect(log.segmentCount > 1 && log.segments.all.dropLast().allSatisfy { $0.files.openedFile == nil })
     }
 
     @Test("no crash during retention brings back records that were seen to be deleted", arguments: 0...4)
@@ -113,7 +113,7 @@ struct FileWorkTests {
         let log = try lane.log(records: 2)
         try lane.checkpoint()
         try lane.append(2, to: log, epoch: 3)
-        try log.segments.active.transactionIndex.append(
+        try log.segments.active.files.transactions.append(
             AbortedTransaction(
                 producerID: ProducerID(1), firstOffset: .zero, lastOffset: Offset(1),
                 lastStableOffset: Offset(2)))
@@ -121,7 +121,7 @@ struct FileWorkTests {
         lane.threads.watch(lane.node.disk)
         try lane.checkpoint()
         #expect(lane.threads.laneSyncs == [])
-        #expect(log.checkpointedRecoveryPoint == Offset(4) && !log.leaderEpochs.isDirty)
+        #expect(log.checkpoints.recoveryPoint == Offset(4) && !log.leaderEpochs.isDirty)
         #expect(try lane.names(in: log.path).count { $0.hasSuffix(".snapshot") } == 1)
         let found = try #require(try lane.crash())
         #expect(found.knownLeaderEpochs.map(\.startOffset) == [Offset(1), Offset(2)])
@@ -209,10 +209,10 @@ struct FileWorkTests {
             lane.manager.compact(with: cleaner, lane: 0)
             while !lane.threads.isIdle {
                 lane.threads.step()
-                for _ in 0..<2 { log.releaseUnusedFiles() }
+                for _ in 0..<2 { log.files.releaseUnused() }
                 #expect(try !values(of: log).isEmpty)
             }
-        } while log.isBeingCleaned
+        } while log.compaction.isRunning
         #expect(lane.threads.laneSyncs == [])
         let kept = try values(of: log).count
         #expect(kept < 12)
@@ -225,12 +225,19 @@ struct FileWorkTests {
         lane.settings.segmentByteCount = 1 << 20
         let log = try lane.log(records: 2)
         try lane.append(3, to: log, epoch: 5)
-        try log.writeLeaderEpochs()
+        try log.place.write(log.leaderEpochs)
+        log.leaderEpochs.noteWritten(log.leaderEpochs)
         lane.threads.watch(lane.node.disk)
-        try log.truncate(to: Offset(2), inBackground: true)
+        while (try? log.truncation.begin(to: Offset(2))) == nil {
+            try #require(!lane.threads.isIdle)
+            lane.threads.runAll()
+        }
         for _ in 0..<steps { lane.threads.step() }
         #expect(lane.threads.laneSyncs == [])
         try lane.append(1, to: log, epoch: 1)
+        #expect(log.writtenEndOffset == Offset(log.writer.owesSteps ? 2 : 3) && (steps > 0 || log.writer.owesSteps))
+        lane.threads.runAll()
+        lane.node.settle()
         let found = try #require(try lane.crash())
         #expect(found.logEndOffset == Offset(3) && found.latestLeaderEpoch == LeaderEpoch(1))
     }
@@ -248,17 +255,20 @@ struct FileWorkTests {
         #expect(lane.node.store.lastBrokerEpoch == 7)
     }
 
-    @Test("a follower appends after a gap only when the purged end offset is durable")
+    @Test("a follower writes after a gap only when the purged end offset is durable")
     func inheritedPurge() throws {
         let lane = try Lane()
         lane.settings.cleanupPolicy = .compact
         let log = try lane.log(records: 1)
         let batch = TestBatches.batch(count: 1, baseOffset: 9, leaderEpoch: 0)
         lane.threads.watch(lane.node.disk)
-        #expect(throws: LogError.self) { try log.appendAsFollower(batch, durably: false) }
-        lane.threads.runAll()
         #expect(try log.appendAsFollower(batch, durably: false) == Offset(10))
+        log.writer.flush()
+        #expect(log.writtenEndOffset == Offset(1))
+        lane.threads.runAll()
+        log.writer.flush()
+        #expect(log.writtenEndOffset == Offset(10))
         #expect(lane.threads.laneSyncs == [])
-        #expect(try lane.crash()?.purgedEndOffset == Offset(9))
+        #expect(try lane.crash()?.compaction.purgedEndOffset == Offset(9))
     }
 }

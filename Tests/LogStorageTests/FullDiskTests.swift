@@ -70,8 +70,8 @@ struct FullDiskTests {
         try begin()
         let end = log.logEndOffset
         fill(fixture, [.open, .write], endings: ".txnindex")
-        #expect(throws: LogError.self) { try abort() }
-        #expect(log.logEndOffset == end && fixture.directory.failure == nil)
+        try abort()
+        #expect(log.writer.failureCount == 1 && log.logEndOffset == end && fixture.directory.failure == nil)
         makeRoom(fixture)
         try append(12, to: log, fixture)
         try expectReadable(log)
@@ -102,7 +102,9 @@ struct FullDiskTests {
         }
         fill(fixture, [.open, .write], endings: ".txnindex")
         let fetched = BufferSlice(IOBuffer(copying: bytes))
-        #expect(throws: LogError.self) { try log.appendAsFollower(fetched, durably: true) }
+        _ = try log.appendAsFollower(fetched, durably: true)
+        fixture.settle()
+        #expect(log.writer.failureCount == 1)
         #expect(log.logEndOffset == Offset(3) && log.producerEntries.isEmpty)
         makeRoom(fixture)
         #expect(try log.appendAsFollower(fetched, durably: true) == Offset(6))
@@ -165,17 +167,17 @@ struct FullDiskTests {
         log.advanceHighWatermark(to: log.logEndOffset)
         fixture.disk.install(
             DiskFaultPlan([DiskFault([.rename], trigger: .from(rename), effect: .fail(.noSpace))]))
-        _ = try? log.deleteOldSegments()
+        _ = try? log.retention.deleteOldSegments()
         #expect(fixture.directory.failure == nil)
         // What is not open or known any more is looked up in the files again.
         for segment in log.segments.all.dropLast() {
-            segment.releaseFiles()
+            segment.files.release()
             segment.knownLargestTimestamp = nil
         }
         try expectReadable(log)
         makeRoom(fixture)
-        try log.deleteOldSegments()
-        try log.removeDeletedFiles()
+        try log.retention.deleteOldSegments()
+        try log.retention.removeDeletedFiles()
         #expect(log.segmentCount < 3)
         try expectReadable(log)
         let names = try fixture.fileSystem.contents(ofDirectory: log.path).map(\.name)

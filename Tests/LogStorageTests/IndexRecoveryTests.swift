@@ -32,7 +32,7 @@ struct IndexRecoveryTests {
     }
 
     private func offset(_ log: PartitionLog, atTime timestamp: Int64) throws -> Int64? {
-        try log.offset(forTimestamp: Timestamp(timestamp), limit: .logEnd)?.offset.rawValue
+        try log.search.offset(forTimestamp: Timestamp(timestamp), limit: .logEnd)?.offset.rawValue
     }
 
     @Test("room allocated ahead in a time index is not taken for an entry of time zero")
@@ -40,7 +40,7 @@ struct IndexRecoveryTests {
         let fixture = try fixture()
         var log = try fixture.open()
         try append([126, 146], to: log, fixture)
-        let point = try log.prepareCheckpoint().recoveryPoint
+        let point = try log.checkpoints.prepare().recoveryPoint
         #expect(point == Offset(2))
         // The entry of the batch that is read again goes with the first start; the second finds zeros.
         log = try killAndOpen(fixture, recoveryPoint: point)
@@ -60,11 +60,11 @@ struct IndexRecoveryTests {
         let fixture = try fixture()
         var log = try fixture.open()
         try append([0, -1, -1], to: log, fixture)
-        let point = try log.prepareCheckpoint().recoveryPoint
+        let point = try log.checkpoints.prepare().recoveryPoint
         for _ in 0..<2 {
             log = try killAndOpen(fixture, recoveryPoint: point)
             #expect(try offset(log, atTime: 0) == 0)
-            #expect(try log.offsetOfMaximumTimestamp(limit: .logEnd)?.offset == .zero)
+            #expect(try log.search.offsetOfMaximumTimestamp(limit: .logEnd)?.offset == .zero)
         }
     }
 
@@ -79,7 +79,7 @@ struct IndexRecoveryTests {
             ]))
         try append([10, 90, 50, 40], to: log, fixture)
         fixture.disk.liftFaults()
-        let point = try log.prepareCheckpoint().recoveryPoint
+        let point = try log.checkpoints.prepare().recoveryPoint
         #expect(point == Offset(4))
         log = try killAndOpen(fixture, recoveryPoint: point)
         #expect(try offset(log, atTime: 60) == 1)

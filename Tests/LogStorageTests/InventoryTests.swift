@@ -47,7 +47,7 @@ struct InventoryTests {
         for _ in 0..<2 {
             try node.restart()
             #expect(try log(node).logStartOffset == .zero)
-            #expect(try log(node).damagedRanges == [Offset.zero..<second])
+            #expect(try log(node).repairs.damagedRanges == [Offset.zero..<second])
             try node.manager.checkpoint()
         }
     }
@@ -75,7 +75,7 @@ struct InventoryTests {
         try node.append(laterCount, to: try log(node))
         node.disk.flipBits(of: first, at: 19 * size + byte, mask: [0x80])
         try node.restart()
-        #expect(try log(node).damagedRanges == [range(19, 20)])
+        #expect(try log(node).repairs.damagedRanges == [range(19, 20)])
         #expect(try log(node).logEndOffset == Offset(Int64(20 + laterCount)))
     }
 
@@ -86,7 +86,7 @@ struct InventoryTests {
         for index in 0..<7 * size + 8 { bytes[index] = 0 }
         node.disk.overwrite(first, with: bytes)
         try node.restart()
-        #expect(try log(node).damagedRanges == [range(0, 8)])
+        #expect(try log(node).repairs.damagedRanges == [range(0, 8)])
     }
 
     @Test("a damaged base offset does not end the replay of the producer state unnoticed")
@@ -94,7 +94,7 @@ struct InventoryTests {
         let node = try node(40)
         node.disk.flipBits(of: first, at: 5 * size + 5, mask: [1])
         try node.restart()
-        #expect(try log(node).damagedRanges == [range(5, 6)])
+        #expect(try log(node).repairs.damagedRanges == [range(5, 6)])
     }
 
     @Test("a commit marker that was missing during recovery does not leave its records aborted")
@@ -129,7 +129,7 @@ struct InventoryTests {
         let node = try node(40)
         for offset in [5, 30] { node.disk.flipBits(of: first, at: offset * size + byte, mask: [1]) }
         try node.restart()
-        #expect(try log(node).damagedRanges == [range(5, 6), range(30, 31)])
+        #expect(try log(node).repairs.damagedRanges == [range(5, 6), range(30, 31)])
         let slice = try log(node).read(from: Offset(6), maximumByteCount: 1 << 20, limit: .logEnd).slice
         #expect(slice?.nextOffset == Offset(30) && slice?.byteCount == 24 * size)
     }
@@ -146,9 +146,9 @@ struct InventoryTests {
             node.disk.liftFaults()
             try node.restart(power: true)
             try check(node)
-            if try !isRepaired && log(node).lacksRecords { #expect(try repair(node, from: whole)) }
+            if try !isRepaired && log(node).repairs.lacksRecords { #expect(try repair(node, from: whole)) }
             #expect(try AtomicFile.read(first, maximumByteCount: 1 << 20, node.fileSystem) == whole)
-            #expect(try log(node).damagedParts.isEmpty && log(node).logEndOffset == Offset(150))
+            #expect(try log(node).repairs.damagedParts.isEmpty && log(node).logEndOffset == Offset(150))
             if isRepaired { return #expect(change > 10) }
         }
         Issue.record("the repair never ends")
@@ -177,7 +177,7 @@ struct InventoryTests {
         var failure: String?
         repair.commit(rewrite) { failure = $0 }
         repair.end(obstacle: failure, hasNoCopy: false)
-        while failure == nil, let offset = try log(node).firstSuspectOffset { try check(node, at: offset) }
+        while failure == nil, let offset = try log(node).repairs.firstSuspectOffset { try check(node, at: offset) }
         return failure == nil
     }
 }

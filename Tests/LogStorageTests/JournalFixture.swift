@@ -14,7 +14,7 @@ final class JournalFixture {
     private(set) var logs: [PartitionLog] = []
     private var options = JournalOptions()
     private let tailByteCount: Int
-    private let offloadsWrites: Bool
+    private let threadUse: DiskThreadUse
     private var configuration = LogStoreConfiguration(directoryPaths: ["/data"])
     private var journals: Journals?
     private var otherLanes: [LogManager] = []
@@ -26,10 +26,10 @@ final class JournalFixture {
     /// Each log gets one record, "first", which is synced in its segment.
     init(
         logCount: Int = 1, journalByteCount: Int = 256 << 10, tailByteCount: Int = 1 << 20,
-        openSegmentLimit: Int = .max, offloadsWrites: Bool = false
+        openSegmentLimit: Int = .max, threadUse: DiskThreadUse = .none
     ) throws {
         configuration.openSegmentLimit = openSegmentLimit
-        self.offloadsWrites = offloadsWrites
+        self.threadUse = threadUse
         self.tailByteCount = tailByteCount
         disk = SimulatedDisk(trace: trace)
         options.demandCount = 0
@@ -129,7 +129,7 @@ final class JournalFixture {
             configuration, fileSystem: fileSystem, timeSource: disk.clock,
             logger: sink.logger(), newID: { UniqueID(high: 5, low: 6) })
         let queue = SimulatedAppendQueue(fileSystem, seed: 1)
-        queue.offloadsWrites = offloadsWrites
+        queue.threadUse = threadUse
         journals = Journals(
             options: options, tailByteCount: tailByteCount, makeRunner: SimulatedJobRunner.maker(queue))
         otherLanes = []

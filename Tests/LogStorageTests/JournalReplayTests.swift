@@ -18,11 +18,11 @@ struct JournalReplayTests {
         node.crash()
         node.disk.flipBits(of: JournalFixture.segmentPath(), at: RecordBatchHeader.byteCount + 8, mask: [1])
         try node.start()
-        #expect(node.logs[0].firstDamagedOffset == .zero && node.logs[0].logEndOffset == Offset(2))
+        #expect(node.logs[0].repairs.firstDamagedOffset == .zero && node.logs[0].logEndOffset == Offset(2))
         try node.acknowledge("third")
         node.crash()
         try node.start()
-        #expect(node.logs[0].firstDamagedOffset == .zero)
+        #expect(node.logs[0].repairs.firstDamagedOffset == .zero)
         #expect(try values(of: node.logs[0], from: Offset(2)).map(\.value) == [Array("third".utf8)])
     }
 

@@ -151,9 +151,9 @@ struct JournalTests {
         let node = try JournalFixture()
         try node.acknowledge("a", "b", "c")
         try node.logs[0].roll()
-        #expect(node.logs[0].nextRecoveryPoint == .zero)
+        #expect(node.logs[0].checkpoints.nextRecoveryPoint == .zero)
         node.settle()
-        #expect(node.logs[0].nextRecoveryPoint == Offset(4))
+        #expect(node.logs[0].checkpoints.nextRecoveryPoint == Offset(4))
     }
 
     @Test("a start after a kill writes no segment, so it works on a full disk")

@@ -48,7 +48,7 @@ struct LaneChangeTests {
                         try append()
                         node.settle()
                     }
-                    #expect(node.disk.hasLostPower || log.commit.journaled?.hasLiveEntries == true)
+                    #expect(node.disk.hasLostPower || log.writer.durability.journaled?.hasLiveEntries == true)
                     try move(from: source, to: target, of: node, meanwhile: append)
                 }
             } catch {
@@ -71,7 +71,7 @@ struct LaneChangeTests {
         let node = try JournalFixture()
         let second = try node.addLane()
         try node.acknowledge("a", "b")
-        if skipsJournal { node.logs[0].commit.journaled?.forgetEntries() }
+        if skipsJournal { node.logs[0].writer.durability.journaled?.forgetEntries() }
         try move(from: node.manager, to: second, of: node)
         try node.logs[0].truncate(to: Offset(2))
         node.crash()

@@ -45,7 +45,7 @@ final class LogCleanerTests {
         try fill(log, clean)
         let firstDirty = log.logEndOffset
         try fill(log, dirty)
-        log.restoreFirstDirtyOffset(firstDirty)
+        log.compaction.restoreFirstDirtyOffset(firstDirty)
         logs.append(log)
         return log
     }
@@ -66,7 +66,7 @@ final class LogCleanerTests {
         fixture.settle()
         try log.syncNow()
         log.advanceHighWatermark(to: log.logEndOffset)
-        try log.noteCheckpointed(try log.prepareCheckpoint())
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
     }
 
     /// Turns of lane and worker until the worker has nothing to do.
@@ -84,11 +84,11 @@ final class LogCleanerTests {
     func leavingLane() throws {
         let log = try addLog("t", dirty: 50)
         cleaner.maintain(logs, lane: 0)
-        log.isLeavingLane = true
-        log.cancelCleaning()
+        log.fileWorkState.isLeavingLane = true
+        log.cleaning.cancelRound()
         #expect(cleaner.isBusy(with: log.partition))
         run()
-        #expect(!cleaner.isBusy(with: log.partition) && log.firstDirtyOffset == .zero)
+        #expect(!cleaner.isBusy(with: log.partition) && log.compaction.firstDirtyOffset == .zero)
     }
 
     @Test("a lane without compacted logs may not pass while its last round has an outcome")
@@ -113,13 +113,13 @@ final class LogCleanerTests {
         try log.roll()
         fixture.settle()
         log.advanceHighWatermark(to: log.logEndOffset)
-        #expect(cleaner.maintain(logs, lane: 0) && !log.isBeingCleaned)
+        #expect(cleaner.maintain(logs, lane: 0) && !log.compaction.isRunning)
         // The lane makes the checkpoint.
-        try log.noteCheckpointed(try log.prepareCheckpoint())
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
         fixture.clock.advance(milliseconds: 999)
-        #expect(!cleaner.maintain(logs, lane: 0) && !log.isBeingCleaned)
+        #expect(!cleaner.maintain(logs, lane: 0) && !log.compaction.isRunning)
         fixture.clock.advance(milliseconds: 1)
-        #expect(!cleaner.maintain(logs, lane: 0) && log.isBeingCleaned)
+        #expect(!cleaner.maintain(logs, lane: 0) && log.compaction.isRunning)
     }
 
     @Test("asks again only after its pause where checkpoints do not help")
@@ -149,11 +149,11 @@ final class LogCleanerTests {
         var order: [PartitionLog] = []
         for _ in 0..<20 {
             cleaner.maintain(logs, lane: 0)
-            for log in logs where log.isBeingCleaned && order.last !== log { order.append(log) }
+            for log in logs where log.compaction.isRunning && order.last !== log { order.append(log) }
             if !cleaner.runNext() { break }
         }
         #expect(order.map(\.partition.topic) == ["much", "some"])
-        #expect(much.firstDirtyOffset == Offset(50) && some.firstDirtyOffset == Offset(50))
+        #expect(much.compaction.firstDirtyOffset == Offset(50) && some.compaction.firstDirtyOffset == Offset(50))
         #expect(try records(in: batches(of: much)).map(\.offset) == [Offset(49)])
         #expect(try records(in: batches(of: some)).map(\.offset) == [Offset(49)])
         #expect(try records(in: batches(of: little)).count == 50)
@@ -166,9 +166,9 @@ final class LogCleanerTests {
         let old = try addLog("old", clean: 40, dirty: 10)
         fixture.clock.advance(milliseconds: 60_000)
         cleaner.maintain(logs, lane: 0)
-        #expect(old.isBeingCleaned)
+        #expect(old.compaction.isRunning)
         run()
-        #expect(old.firstDirtyOffset == Offset(50))
+        #expect(old.compaction.firstDirtyOffset == Offset(50))
     }
 
     @Test("waits before it looks again when no log is worth it")
@@ -177,10 +177,10 @@ final class LogCleanerTests {
         let log = try addLog("late", dirty: 20)
         fixture.clock.advance(milliseconds: 14_000)
         run()
-        #expect(log.firstDirtyOffset == .zero)
+        #expect(log.compaction.firstDirtyOffset == .zero)
         fixture.clock.advance(milliseconds: 1_000)
         run()
-        #expect(log.firstDirtyOffset == Offset(20))
+        #expect(log.compaction.firstDirtyOffset == Offset(20))
     }
 
     @Test("a log that fails is named with its reason and left alone; the others are compacted")
@@ -189,9 +189,9 @@ final class LogCleanerTests {
         let sound = try addLog("sound", clean: 5, dirty: 50)
         fixture.disk.flipBits(of: "\(broken.path)/00000000000000000000.log", at: 300, mask: [0xFF])
         run()
-        #expect(broken.uncleanableReason?.contains("00000000000000000000.log is damaged") == true)
-        #expect(!broken.isBeingCleaned && broken.firstDirtyOffset == .zero)
-        #expect(sound.firstDirtyOffset == Offset(55))
+        #expect(broken.compaction.uncleanableReason?.contains("00000000000000000000.log is damaged") == true)
+        #expect(!broken.compaction.isRunning && broken.compaction.firstDirtyOffset == .zero)
+        #expect(sound.compaction.firstDirtyOffset == Offset(55))
         #expect(fixture.sink.lines(containing: "not compacted any more", "broken-0").count == 1)
         #expect(try !names(broken).contains { $0.hasSuffix(".cleaned") })
         #expect(fixture.directory.failure == nil)
@@ -207,7 +207,7 @@ final class LogCleanerTests {
         let log = try addLog("gone", dirty: 300)
         let other = try addLog("other", clean: 30, dirty: 40)
         cleaner.maintain(logs, lane: 0)
-        #expect(log.isBeingCleaned)
+        #expect(log.compaction.isRunning)
         for step in 0..<steps {
             if step % 2 == 0 { cleaner.runNext() } else { cleaner.maintain(logs, lane: 0) }
         }
@@ -221,10 +221,10 @@ final class LogCleanerTests {
             logs.removeAll { $0 === log }
         default: try log.truncate(to: Offset(10))
         }
-        #expect(!log.isBeingCleaned)
+        #expect(!log.compaction.isRunning)
         run()
-        #expect(other.firstDirtyOffset == Offset(70))
-        #expect(log.uncleanableReason == nil)
+        #expect(other.compaction.firstDirtyOffset == Offset(70))
+        #expect(log.compaction.uncleanableReason == nil)
         #expect(fixture.directory.failure == nil)
         #expect(fixture.sink.lines(atLeast: .warn) == [])
         if way == 2 {
@@ -244,7 +244,7 @@ final class LogCleanerTests {
             ]))
         run()
         #expect(fixture.directory.failure != nil)
-        #expect(!log.isBeingCleaned)
+        #expect(!log.compaction.isRunning)
         run()
     }
 
@@ -256,7 +256,7 @@ final class LogCleanerTests {
         let start = fixture.clock.monotonicNanoseconds()
         let read = 2 * log.byteCount
         run(slow)
-        #expect(log.firstDirtyOffset == Offset(200))
+        #expect(log.compaction.firstDirtyOffset == Offset(200))
         let seconds = Double(fixture.clock.monotonicNanoseconds() - start) / 1e9
         // Every byte is read twice; what is left is written; the last piece is not waited for.
         #expect(seconds >= Double(read - 700) / rate)
@@ -272,7 +272,7 @@ final class LogCleanerTests {
             cleaner.maintain([second], lane: 1)
             if !cleaner.runNext() && !cleaner.runNext() { break }
         }
-        #expect(first.firstDirtyOffset == Offset(50) && second.firstDirtyOffset == Offset(60))
+        #expect(first.compaction.firstDirtyOffset == Offset(50) && second.compaction.firstDirtyOffset == Offset(60))
     }
 
     @Test("after stop nothing is begun and what was offered is let go")
@@ -282,7 +282,7 @@ final class LogCleanerTests {
         cleaner.stop()
         #expect(!cleaner.runNext())
         run()
-        #expect(log.firstDirtyOffset == .zero)
+        #expect(log.compaction.firstDirtyOffset == .zero)
         #expect(log.cleaning.cancellation?.isCancelled ?? true)
     }
 
@@ -296,10 +296,10 @@ final class LogCleanerTests {
         let threads = CleanerThreads(
             configuration: configuration, timeSource: SystemClock(), hasOutcome: { _ in woken.signal() })
         // Each lane has two of the logs; both are this thread.
-        while !logs.allSatisfy({ $0.firstDirtyOffset >= Offset(150) }) {
+        while !logs.allSatisfy({ $0.compaction.firstDirtyOffset >= Offset(150) }) {
             threads.cleaner.maintain(Array(logs[0..<2]), lane: 0)
             threads.cleaner.maintain(Array(logs[2..<4]), lane: 1)
-            if logs.contains(where: \.isBeingCleaned) { woken.wait() }
+            if logs.contains(where: \.compaction.isRunning) { woken.wait() }
         }
         threads.stop()
         for log in logs { #expect(try records(in: batches(of: log)).count == 1) }
@@ -313,9 +313,9 @@ final class LogCleanerTests {
         let threads = CleanerThreads(
             configuration: configuration, timeSource: SystemClock(), hasOutcome: { _ in })
         threads.cleaner.maintain(logs, lane: 0)
-        #expect(log.isBeingCleaned)
+        #expect(log.compaction.isRunning)
         threads.stop()
         threads.cleaner.maintain(logs, lane: 0)
-        #expect(log.firstDirtyOffset == .zero)
+        #expect(log.compaction.firstDirtyOffset == .zero)
     }
 }

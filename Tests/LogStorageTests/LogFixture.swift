@@ -109,3 +109,12 @@ func values(
     }
     return found
 }
+
+extension LogManager {
+    /// Without threads, a move ends within the call.
+    func finishMove(of partition: TopicPartition, id: (UInt64, UInt64)) throws -> PartitionLog? {
+        var result: Result<PartitionLog?, LogError>?
+        finishMove(of: partition, id: id) { result = $0 }
+        return try result?.get()
+    }
+}

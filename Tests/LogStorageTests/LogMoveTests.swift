@@ -117,7 +117,7 @@ struct LogMoveTests {
         let slice = try #require(try move.nextSlice(maximumByteCount: Self.chunk))
         try move.append(try LogMove.bytes(of: slice))
         try log.advanceLogStart(to: Offset(70))
-        _ = try log.deleteOldSegments()
+        _ = try log.retention.deleteOldSegments()
         let moved = try #require(try run(node, move))
         #expect(moved.logStartOffset == Offset(70))
         #expect(moved.logEndOffset == Offset(80))

@@ -36,6 +36,7 @@ struct LogRepairTests {
         if rollsBetween { try roll() }
         let marker = TestBatches.marker(isAbort: isAbort, producerID: 7, producerEpoch: 0)
         _ = try log.appendAsLeader(marker, leaderEpoch: LeaderEpoch(0), origin: .coordinator, durably: true)
+        try log.writer.flush()
     }
 
     private func roll() throws {
@@ -72,7 +73,7 @@ struct LogRepairTests {
         try node.append(1, to: log)
         try roll()
         try log.advanceHighWatermark(to: Offset(2))
-        try log.advanceLogStartDurably(to: Offset(1))
+        try log.checkpoints.advanceLogStartDurably(to: Offset(1))
         try node.manager.checkpoint()
         // As after a recovery that has replayed the batches from the log start on.
         try log.producers.removeAll(endOffset: Offset(2))
@@ -85,7 +86,7 @@ struct LogRepairTests {
 
     /// Makes one attempt, as the broker does.
     private func repair(from batches: [UInt8] = [], givesUp: Bool = false) throws {
-        while let offset = try log.firstSuspectOffset { try check(at: offset) }
+        while let offset = try log.repairs.firstSuspectOffset { try check(at: offset) }
         let repair = LogRepair(try log, in: node.manager)
         var failure: String?
         defer { repair.end(obstacle: failure, hasNoCopy: false) }
@@ -122,7 +123,7 @@ struct LogRepairTests {
         try node.restart(power: crashes)
         #expect(aborted(at: 0) == nil)
         for _ in 0..<2 { try repair() }
-        #expect(try log.damagedParts.isEmpty)
+        #expect(try log.repairs.damagedParts.isEmpty)
         #expect(aborted(at: 0) == [] && aborted(at: 2) == [2])
     }
 
@@ -151,7 +152,7 @@ struct LogRepairTests {
         repeat {
             node.manager.lane.flush()
             try log.syncNow()
-        } while try log.closeActiveSegment(startsSyncs: true)
+        } while try log.files.closeActiveSegment(startsSyncs: true)
         #expect(node.store.fileBudget.usedCount == 0)
     }
 
@@ -182,7 +183,7 @@ struct LogRepairTests {
             try node.manager.checkpoint()
         }
         try node.append(1, to: log)
-        #expect(try log.damagedParts.isEmpty && values(of: log).count == 11)
+        #expect(try log.repairs.damagedParts.isEmpty && values(of: log).count == 11)
     }
 
     @Test("a lost segment of an adopted log may have had an abort marker")
@@ -263,7 +264,7 @@ struct LogRepairTests {
             try check(at: .zero)
             if !isDone { try repair() }
             #expect(node.disk.writtenBytes(path(kind)) == whole && aborted(at: 0) == [0])
-            #expect(try log.damagedParts.isEmpty)
+            #expect(try log.repairs.damagedParts.isEmpty)
             if isDone { return #expect(change > 5) }
         }
         Issue.record("the repair never ends")
@@ -271,10 +272,10 @@ struct LogRepairTests {
 
     @Test("the source of a repair defers its purges for a limited time")
     func purgesAgain() throws {
-        try log.deferPurging(forMilliseconds: 1000)
-        #expect(try !log.mayPurge)
+        try log.repairs.deferPurging(forMilliseconds: 1000)
+        #expect(try !log.compaction.mayPurge)
         node.clock.advance(milliseconds: 1000)
-        #expect(try log.mayPurge)
+        #expect(try log.compaction.mayPurge)
     }
 
     private func giveUpUnasked() throws {

@@ -27,10 +27,10 @@ struct LogRetentionTests {
         let now = fixture.clock.wallClockMilliseconds()
         try fill(log, fixture, timestamp: Self.year2100)
         try fill(log, fixture, timestamp: now)
-        #expect(try log.deleteOldSegments() == 0)
+        #expect(try log.retention.deleteOldSegments() == 0)
         #expect(fixture.sink.lines(containing: "future") == [])
         fixture.clock.advance(milliseconds: 2000)
-        #expect(try log.deleteOldSegments() == 0)
+        #expect(try log.retention.deleteOldSegments() == 0)
         let lines = fixture.sink.lines(containing: "future", "partition=events-0", "segment=0")
         #expect(lines.count == 1 && lines[0].contains("timestamp=2100-01-01T00:00:00.000Z"), "\(lines)")
     }
@@ -42,7 +42,7 @@ struct LogRetentionTests {
         let log = try fixture.open()
         try fill(log, fixture, timestamp: fixture.clock.wallClockMilliseconds())
         fixture.clock.advance(milliseconds: 2000)
-        #expect(try log.deleteOldSegments() > 0)
+        #expect(try log.retention.deleteOldSegments() > 0)
         #expect(fixture.sink.lines(containing: "future") == [])
     }
 
@@ -51,17 +51,17 @@ struct LogRetentionTests {
         let fixture = try LogFixture()
         fixture.configuration.retentionMilliseconds = 1000
         let log = try fixture.open()
-        #expect(try log.nextDeletion() == nil)
+        #expect(try log.retention.nextDeletion() == nil)
         try fill(log, fixture, timestamp: fixture.clock.wallClockMilliseconds())
-        let next = try #require(try log.nextDeletion())
+        let next = try #require(try log.retention.nextDeletion())
         #expect(next.baseOffset == .zero && next.endOffset < log.logEndOffset)
         #expect(next.remainingByteCount == nil)
         let time = try #require(next.milliseconds)
         fixture.clock.advance(milliseconds: time - fixture.clock.wallClockMilliseconds())
-        #expect(try log.deleteOldSegments(atMost: 1) == 0)
+        #expect(try log.retention.deleteOldSegments(atMost: 1) == 0)
         let before = log.byteCount
         fixture.clock.advance(milliseconds: 1)
-        #expect(try log.deleteOldSegments(atMost: 1) == 1)
+        #expect(try log.retention.deleteOldSegments(atMost: 1) == 1)
         #expect(log.logStartOffset == next.endOffset && before - log.byteCount == next.byteCount)
     }
 
@@ -74,10 +74,10 @@ struct LogRetentionTests {
         var deletions = 0
         for _ in 0..<10 {
             try fill(log, fixture, timestamp: fixture.clock.wallClockMilliseconds())
-            while let next = try log.nextDeletion() {
+            while let next = try log.retention.nextDeletion() {
                 #expect(next.milliseconds == nil)
                 let isDue = next.remainingByteCount == 0
-                #expect(try log.deleteOldSegments(atMost: 1) == (isDue ? 1 : 0))
+                #expect(try log.retention.deleteOldSegments(atMost: 1) == (isDue ? 1 : 0))
                 if !isDue { break }
                 deletions += 1
             }
@@ -91,6 +91,6 @@ struct LogRetentionTests {
         fixture.configuration.retentionMilliseconds = -1
         let log = try fixture.open()
         try fill(log, fixture, timestamp: fixture.clock.wallClockMilliseconds())
-        #expect(try log.nextDeletion() == nil)
+        #expect(try log.retention.nextDeletion() == nil)
     }
 }

@@ -20,9 +20,9 @@ struct LogStartWriteTests {
         let node = try LogManagerTests.Node(directories: ["/one"])
         let log = try log(0, node)
         try node.manager.checkpoint()
-        #expect(node.manager.noteLogStart(of: log) == nil)
+        #expect(log.checkpoints.noteLogStart() == nil)
         try log.advanceLogStart(to: Offset(7))
-        let write = try #require(node.manager.noteLogStart(of: log))
+        let write = try #require(log.checkpoints.noteLogStart())
         if isWritten { try write.write() }
         try node.restart(power: true)
         let again = try #require(node.manager[TopicPartition(topic: "t", partition: 0)])
@@ -36,10 +36,10 @@ struct LogStartWriteTests {
         let log = try log(0, node)
         var steps: [() -> Void] = []
         node.manager.fileWorker.submit = { _, work, then in steps += [work, then] }
-        try log.advanceLogStartDurably(to: Offset(7))
-        #expect(log.logStartOffset == Offset(7) && log.confirmedLogStartOffset == .zero)
+        try log.checkpoints.advanceLogStartDurably(to: Offset(7))
+        #expect(log.logStartOffset == Offset(7) && log.checkpoints.confirmedLogStartOffset == .zero)
         while !steps.isEmpty { steps.removeFirst()() }
-        #expect(log.confirmedLogStartOffset == Offset(7))
+        #expect(log.checkpoints.confirmedLogStartOffset == Offset(7))
         try node.restart(power: true)
         #expect(node.manager.all.map(\.logStartOffset) == [Offset(7)])
     }
@@ -50,12 +50,12 @@ struct LogStartWriteTests {
         let log = try log(0, node)
         node.disk.install(DiskFaultPlan([DiskFault([.rename], trigger: .from(1), effect: .fail(.noSpace))]))
         for start in [Offset(5), Offset(7)] {
-            #expect(throws: LogError.self) { try log.advanceLogStartDurably(to: start) }
-            #expect(log.logStartOffset == start && log.confirmedLogStartOffset == .zero)
+            #expect(throws: LogError.self) { try log.checkpoints.advanceLogStartDurably(to: start) }
+            #expect(log.logStartOffset == start && log.checkpoints.confirmedLogStartOffset == .zero)
         }
         node.disk.liftFaults()
-        try log.retryLogStartWrite()
-        #expect(log.confirmedLogStartOffset == Offset(7))
+        try log.checkpoints.retryLogStartWrite()
+        #expect(log.checkpoints.confirmedLogStartOffset == Offset(7))
         try node.restart(power: true)
         #expect(node.manager.all.map(\.logStartOffset) == [Offset(7)])
     }
@@ -88,7 +88,7 @@ struct LogStartWriteTests {
         var writes: [LogStartWrite] = []
         for log in logs {
             try log.advanceLogStart(to: Offset(3))
-            writes.append(try #require(node.manager.noteLogStart(of: log)))
+            writes.append(try #require(log.checkpoints.noteLogStart()))
         }
         let before = node.disk.count(.rename)
         for write in writes { try write.write() }
@@ -104,7 +104,7 @@ struct LogStartWriteTests {
         let node = try LogManagerTests.Node(directories: ["/one"])
         let log = try log(0, node)
         try log.advanceLogStart(to: Offset(5))
-        let write = try #require(node.manager.noteLogStart(of: log))
+        let write = try #require(log.checkpoints.noteLogStart())
         node.disk.install(DiskFaultPlan([DiskFault([.sync], trigger: .from(1), effect: .fail(.inputOutput))]))
         #expect(throws: LogError.self) { try write.write() }
         #expect(log.directory.failure != nil)

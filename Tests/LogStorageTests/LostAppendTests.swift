@@ -72,7 +72,7 @@ struct LostAppendTests {
         _ = try append(to: log, producer: 5, sequence: 1, epoch: 1)
         _ = try append(to: log, sequence: 0, epoch: 1)
         fixture.settle()
-        #expect(log.logEndOffset == Offset(1) && log.cutTarget != nil)
+        #expect(log.logEndOffset == Offset(1) && log.writer.owesSteps)
         #expect(lastSequences(log) == [5: 0])
         makeRoom(fixture)
         for (producer, sequence, offset) in [(Int64(6), Int32(0), Int64(1)), (5, 1, 2)] {
@@ -101,9 +101,9 @@ struct LostAppendTests {
         fixture.disk.install(DiskFaultPlan([Self.noRoomForRecords, hindrance.fault]))
         _ = try append(to: log, sequence: 0, epoch: 1)
         fixture.settle()
-        #expect(log.logEndOffset == Offset(3) && log.cutTarget != nil)
+        #expect(log.logEndOffset == Offset(3) && log.writer.owesSteps)
         fixture.clock.advance(milliseconds: 10)
-        _ = try? log.deleteOldSegments()
+        _ = try? log.retention.deleteOldSegments()
         makeRoom(fixture)
         let again = try append(to: log, sequence: 0, epoch: 1)
         fixture.settle()
@@ -111,7 +111,7 @@ struct LostAppendTests {
         #expect(try values(of: log, from: Offset(3)).map(\.offset) == [3])
         log.advanceHighWatermark(to: Offset(4))
         fixture.clock.advance(milliseconds: 10)
-        #expect(try log.deleteOldSegments() > 0)
+        #expect(try log.retention.deleteOldSegments() > 0)
     }
 
     @Test("no round of compaction is planned while a cut waits, and the next look finishes it")
@@ -125,11 +125,11 @@ struct LostAppendTests {
                 [(key: [1], value: [2])], timestamp: 1000, producerID: 6, producerEpoch: 0, sequence: 0),
             leaderEpoch: LeaderEpoch(0), durably: true)
         fixture.settle()
-        #expect(log.cutTarget != nil)
-        #expect(throws: LogError.self) { try log.cleanability() }
+        #expect(log.writer.owesSteps)
+        #expect(throws: LogError.self) { try log.compaction.cleanability() }
         makeRoom(fixture)
-        _ = try log.cleanability()
-        #expect(log.cutTarget == nil && log.producerEntries.isEmpty)
+        _ = try log.compaction.cleanability()
+        #expect(!log.writer.owesSteps && log.producerEntries.isEmpty)
     }
 
     @Test(

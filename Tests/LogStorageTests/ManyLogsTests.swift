@@ -64,7 +64,7 @@ final class ManyLogsTests {
         node.manager.finish(round, slicer) { if $0 == nil { endCount += 1 } }
         try continueStep(2)
         #expect(endCount == 2 && node.logs.allSatisfy { $0.fileWork.isIdle })
-        #expect(node.manager.all.map { $0.checkpointedRecoveryPoint.rawValue } == [0, 1, 1, 1, 1])
+        #expect(node.manager.all.map { $0.checkpoints.recoveryPoint.rawValue } == [0, 1, 1, 1, 1])
         node.crash()
         try node.start()
         #expect(try node.logs.map { try values(of: $0).count } == [0, 2, 1, 1, 1])

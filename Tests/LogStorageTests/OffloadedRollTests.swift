@@ -11,7 +11,7 @@ struct OffloadedRollTests {
     private let fixture: JournalFixture
     private var log: PartitionLog { fixture.logs[0] }
 
-    init() throws { fixture = try JournalFixture(offloadsWrites: true) }
+    init() throws { fixture = try JournalFixture(threadUse: .forAllCalls) }
 
     /// Two of these fill a segment.
     private static func texts(_ count: Int) -> [String] {
@@ -133,7 +133,7 @@ struct OffloadedRollTests {
         let fileSystem = log.directory.fileSystem
         for path in fixture.disk.allPaths where path.hasPrefix(log.path + "/") { try fileSystem.remove(path) }
         try fileSystem.removeDirectory(log.path)
-        _ = log.closeSealed(log.segments[0])
+        _ = log.files.closeSealed(log.segments[0])
 
         try fixture.acknowledge(Self.texts(1)[0])
         #expect(log.directory.failure == nil && log.logEndOffset == Offset(4))
@@ -150,9 +150,11 @@ struct OffloadedRollTests {
         fixture.lane.flush()
         fixture.manager.delete(log.partition, id: (1, 2))
         let next = try fixture.create(0)
-        let paths = fixture.disk.allPaths.filter { $0.hasPrefix(next.path + "/") }
         fixture.settle()
-        #expect(fixture.disk.allPaths.filter { $0.hasPrefix(next.path + "/") } == paths)
+        let first = next.path + "/00000000000000000000"
+        #expect(
+            fixture.disk.allPaths.filter { $0.hasPrefix(next.path + "/") }
+                == [first + ".index", first + ".log", first + ".timeindex", next.path + "/partition.metadata"])
     }
 
     @Test("the appends after a roll that hangs count towards the congestion of the disk")
@@ -160,19 +162,19 @@ struct OffloadedRollTests {
         for text in Self.texts(2) { try fixture.acknowledge(text) }
         for text in Self.texts(170) { try fixture.append(text, to: log) }
         fixture.lane.flush()
-        #expect(!log.commit.isCongested)
+        #expect(!log.writer.executor.isCongested)
         fixture.disk.clock.advance(milliseconds: 510)
-        #expect(log.commit.isCongested)
+        #expect(log.writer.executor.isCongested)
     }
 
     @Test("an append that needs one roll too many is refused until the disk has caught up")
     func tooManyRolls() throws {
-        let texts = Self.texts(2 * GroupCommit.maximumRollCount + 3)
+        let texts = Self.texts(2 * RollStep.maximumCount + 3)
         for text in texts.dropLast() { try fixture.append(text, to: log) }
         let endOffset = log.logEndOffset
         let error = #expect(throws: LogError.self) { try fixture.append(texts[texts.count - 1], to: log) }
         if case .diskHangs = error {} else { Issue.record("\(String(describing: error))") }
-        #expect(log.logEndOffset == endOffset && log.commit.rolls.count == GroupCommit.maximumRollCount)
+        #expect(log.logEndOffset == endOffset && log.writer.rollCount == RollStep.maximumCount)
         fixture.settle()
         try fixture.acknowledge(texts[texts.count - 1])
         fixture.crash()

@@ -10,7 +10,7 @@ import Testing
 struct OffloadedWriteTests {
     @Test("An append and a flush neither write nor allocate on the lane")
     func laneStaysOut() throws {
-        let fixture = try JournalFixture(offloadsWrites: true)
+        let fixture = try JournalFixture(threadUse: .forAllCalls)
         let log = fixture.logs[0]
         for _ in 0..<20 {
             let operations = try fixture.operations {
@@ -22,12 +22,12 @@ struct OffloadedWriteTests {
             #expect(log.syncedEndOffset == log.logEndOffset)
         }
         #expect(try log.segments.active.offsetIndex().entryCount >= 12)
-        #expect(log.segments.active.allocatedByteCount >= log.byteCount)
+        #expect(log.writer.active.allocatedByteCount >= log.byteCount)
     }
 
     @Test("Appends that arrive during a write become durable too", arguments: [10, 20_000], [false, true])
     func laterAppends(byteCount: Int, rolls: Bool) throws {
-        let fixture = try JournalFixture(offloadsWrites: true)
+        let fixture = try JournalFixture(threadUse: .forAllCalls)
         let texts = ["a", "b", "c"].map { String(repeating: $0, count: byteCount) }
         for text in texts {
             try fixture.append(text, to: fixture.logs[0])
@@ -43,7 +43,7 @@ struct OffloadedWriteTests {
 
     @Test("A write that finds the disk full is cut off with the appends after it, and is not replayed")
     func fullDisk() throws {
-        let fixture = try JournalFixture(offloadsWrites: true)
+        let fixture = try JournalFixture(threadUse: .forAllCalls)
         let paths = PathPattern.exactly(JournalFixture.segmentPath())
         fixture.disk.install(
             DiskFaultPlan([DiskFault([.write], paths: paths, trigger: .from(1), effect: .fail(.noSpace))]))
@@ -52,7 +52,7 @@ struct OffloadedWriteTests {
             fixture.lane.flush()
         }
         fixture.settle()
-        #expect(fixture.logs[0].logEndOffset == Offset(1) && fixture.logs[0].commit.isIdle)
+        #expect(fixture.logs[0].logEndOffset == Offset(1) && fixture.logs[0].writer.isAtRest)
         fixture.crash()
         try fixture.start()
         #expect(try fixture.texts() == ["first"])
@@ -60,7 +60,7 @@ struct OffloadedWriteTests {
 
     @Test("A log stays on its lane while its write is overdue")
     func overdueWrite() throws {
-        let fixture = try JournalFixture(offloadsWrites: true)
+        let fixture = try JournalFixture(threadUse: .forAllCalls)
         let log = fixture.logs[0]
         #expect(fixture.manager.prepareToLeaveLane(log.partition, cleaner: nil))
         try fixture.append("a", to: log)
@@ -73,7 +73,7 @@ struct OffloadedWriteTests {
 
     @Test("A hanging disk refuses changes only while its requests wait")
     func hangingDisk() throws {
-        let fixture = try JournalFixture(offloadsWrites: true)
+        let fixture = try JournalFixture(threadUse: .forAllCalls)
         let (log, activity) = (fixture.logs[0], fixture.logs[0].directory.activity)
         try fixture.append("a", to: log)
         fixture.lane.flush()

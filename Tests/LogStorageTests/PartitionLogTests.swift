@@ -84,7 +84,7 @@ struct PartitionLogTests {
                 if generator.chance(1, in: 4) { fixture.lane.poll(waitNanoseconds: 1_000_000) }
             }
             synced = log.syncedEndOffset
-            let point = generator.chance(1, in: 2) ? try log.prepareCheckpoint() : nil
+            let point = generator.chance(1, in: 2) ? try log.checkpoints.prepare() : nil
             _ = fixture.disk.crash(&generator)
             fixture.mountAgain()
             log = try fixture.open(recoveryPoint: point?.recoveryPoint)
@@ -116,8 +116,8 @@ struct PartitionLogTests {
         try fill(log, fixture, count: 300)
         log.advanceHighWatermark(to: log.logEndOffset)
         let slice = try #require(try log.read(from: .zero, maximumByteCount: 500, limit: .logEnd).slice)
-        #expect(try log.deleteOldSegments() > 2)
-        try log.removeDeletedFiles()
+        #expect(try log.retention.deleteOldSegments() > 2)
+        try log.retention.removeDeletedFiles()
         #expect(log.logStartOffset > .zero)
         #expect(throws: LogError.self) { try log.read(from: .zero, maximumByteCount: 500, limit: .logEnd) }
         let buffer = IOBuffer(byteCount: slice.byteCount)
@@ -141,10 +141,10 @@ struct PartitionLogTests {
         fixture.settle()
         for target in stride(from: 900, to: 3100, by: 7) {
             let expected = max(0, (target - 1000 + 9) / 10)
-            let found = try log.offset(forTimestamp: Timestamp(Int64(target)), limit: .logEnd)
+            let found = try log.search.offset(forTimestamp: Timestamp(Int64(target)), limit: .logEnd)
             #expect(found?.offset == (expected < 200 ? Offset(Int64(expected)) : nil))
         }
-        #expect(try log.offsetOfMaximumTimestamp(limit: .logEnd)?.offset == Offset(199))
+        #expect(try log.search.offsetOfMaximumTimestamp(limit: .logEnd)?.offset == Offset(199))
     }
 
     @Test("an aborted transaction holds back the last stable offset and is listed")

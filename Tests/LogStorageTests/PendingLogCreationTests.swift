@@ -235,8 +235,11 @@ struct PendingLogCreationTests {
         "a log whose first append has only reserved space gets a durable topic ID", arguments: [false, true])
     func interruptedFirstAppend(isTorn: Bool) throws {
         let node = try JournalFixture(logCount: 0)
-        try node.append("lost", to: try node.create(0))
+        _ = try node.create(0)
+        node.settle()
         node.kill()
+        // Up to 0.6.0, the first append reserved its space before the log was saved.
+        try node.disk.mount().open(JournalFixture.segmentPath(), .readWrite).allocate(0..<4096)
         try #require(node.disk.writtenBytes(JournalFixture.segmentPath())?.isEmpty == false)
         let path = "/data/events-0/partition.metadata"
         if isTorn {

@@ -29,10 +29,10 @@ struct ProducerRetryTests {
             log.removeExpiredProducers()
             return log
         case .upload:
-            let segment = try #require(try log.closedSegment(at: .zero, .blocking))
+            let segment = try #require(try log.tiering.closedSegment(at: .zero, .blocking))
             let replica = try fixture.open(number: 1)
             let stored = ProducerSnapshotFile.encode(segment.producers)
-            try replica.restart(at: Offset(5), producers: try ProducerSnapshotFile.decode(bytes: stored))
+            try replica.tiering.restart(at: Offset(5), producers: try ProducerSnapshotFile.decode(bytes: stored))
             return replica
         case .restart: _ = try log.close()
         case .crash, .rollAndCrash: log.abandon()

@@ -51,7 +51,7 @@ struct RecordTimesTests {
         let header = try RecordBatchHeader(parsing: buffer.bytes)
         try RecordBatch.validate(buffer.bytes, header: header)
         #expect(header.maxTimestamp == Timestamp(expected))
-        #expect(try log.offset(forTimestamp: Timestamp(2000), limit: .logEnd)?.offset == Offset(1))
+        #expect(try log.search.offset(forTimestamp: Timestamp(2000), limit: .logEnd)?.offset == Offset(1))
     }
 
     @Test("is right in batches that the log compresses anew")
@@ -62,7 +62,7 @@ struct RecordTimesTests {
         _ = try log.appendAsLeader(
             batch([1000, 2000], stated: -1), leaderEpoch: LeaderEpoch(0), durably: true)
         fixture.settle()
-        #expect(try log.offsetOfMaximumTimestamp(limit: .logEnd)?.timestamp == Timestamp(2000))
+        #expect(try log.search.offsetOfMaximumTimestamp(limit: .logEnd)?.timestamp == Timestamp(2000))
         #expect(try values(of: log).count == 2)
     }
 
@@ -94,7 +94,7 @@ struct RecordTimesTests {
         for end in stride(from: 1, through: 200, by: 3) {
             log.advanceHighWatermark(to: Offset(Int64(end)))
             let largest = times[..<end].max() ?? 0
-            let found = try log.offsetOfMaximumTimestamp(limit: .highWatermark)
+            let found = try log.search.offsetOfMaximumTimestamp(limit: .highWatermark)
             #expect(found?.timestamp == Timestamp(largest), "up to \(end)")
             #expect(found?.offset == Offset(Int64(times.firstIndex(of: largest) ?? -1)), "up to \(end)")
         }

@@ -32,8 +32,8 @@ struct RecycledFileTests {
     func zeros() throws {
         let fixture = try LogFixture(recycleByteCount: 1 << 20)
         let log = try log(fixture)
-        #expect(try log.deleteOldSegments() > 2)
-        try log.removeDeletedFiles()
+        #expect(try log.retention.deleteOldSegments() > 2)
+        try log.retention.removeDeletedFiles()
         #expect(fixture.directory.recycledFiles.byteCount > 0)
         let names = try fixture.fileSystem.contents(ofDirectory: "/data").map(\.name)
             .filter { $0.hasPrefix(RecycledFiles.namePrefix) }
@@ -52,10 +52,10 @@ struct RecycledFileTests {
         let log = try log(fixture)
         let slice = try #require(try log.read(from: .zero, maximumByteCount: 500, limit: .logEnd).slice)
         // The first call marks the files as unused; the second closes them.
-        log.releaseUnusedFiles()
-        log.releaseUnusedFiles()
-        #expect(try log.deleteOldSegments() > 2)
-        try log.removeDeletedFiles()
+        log.files.releaseUnused()
+        log.files.releaseUnused()
+        #expect(try log.retention.deleteOldSegments() > 2)
+        try log.retention.removeDeletedFiles()
         try fill(log, fixture)
         let buffer = IOBuffer(byteCount: slice.byteCount)
         #expect(try slice.file.read(into: buffer, 0..<slice.byteCount, at: slice.position) == slice.byteCount)

@@ -213,7 +213,7 @@ struct SetAsideTests {
         for base: Int64 in [0, 30] { try node.remove(node.segment(base)) }
         try DirectoryAdoption.prepare("/one", node.disk.mount())
         try node.start()
-        #expect(try node.served == Array(10..<30) && node.log.damagedParts.isEmpty)
+        #expect(try node.served == Array(10..<30) && node.log.repairs.damagedParts.isEmpty)
         #expect(node.manager.store.cleanShutdown == nil && node.manager.store.lastBrokerEpoch == nil)
     }
 }

@@ -26,7 +26,7 @@ struct SharedSyncTests {
         node.manager.store.markCleanShutdown()
         node.crash()
         try node.start()
-        #expect(node.logs.allSatisfy { $0.isUntouched } && node.sink.lines(atLeast: .warn).isEmpty)
+        #expect(node.logs.allSatisfy { $0.state == .untouched } && node.sink.lines(atLeast: .warn).isEmpty)
     }
 
     @Test("a power cut at any write loses nothing", arguments: 0..<4)

@@ -14,7 +14,7 @@ struct UnreadRecordTests {
     }
 
     private func unread(_ log: PartitionLog, _ offset: Int64) throws -> UnreadRecords {
-        try log.unreadRecords(from: Offset(offset))
+        try log.search.unreadRecords(from: Offset(offset))
     }
 
     private func records(_ count: Int64, from offset: Int64, at timestamp: Int64 = 1_000) -> UnreadRecords {
@@ -33,9 +33,9 @@ struct UnreadRecordTests {
         #expect(try unread(log, 5) == records(5, from: 5, at: 2_000))
         #expect(try unread(log, 10) == .none)
         let known = UnreadRecords.RecordPlace(offset: Offset(3), timestamp: Timestamp(1_234))
-        #expect(try log.unreadRecords(from: Offset(3), known: known) == records(7, from: 3, at: 1_234))
+        #expect(try log.search.unreadRecords(from: Offset(3), known: known) == records(7, from: 3, at: 1_234))
         try log.advanceLogStart(to: Offset(7))
-        #expect(try log.unreadRecords(from: Offset(3), known: known) == records(3, from: 7, at: 2_000))
+        #expect(try log.search.unreadRecords(from: Offset(3), known: known) == records(3, from: 7, at: 2_000))
     }
 
     @Test("only records below the high watermark count")

@@ -23,7 +23,7 @@ struct UploadPacingTests {
         fixture.settle()
         log.advanceHighWatermark(to: log.logEndOffset)
         self.fixture = fixture
-        segment = try #require(try log.closedSegment(at: .zero, .blocking))
+        segment = try #require(try log.tiering.closedSegment(at: .zero, .blocking))
     }
 
     /// Reads the segment as an upload does, and returns the number of its pauses.

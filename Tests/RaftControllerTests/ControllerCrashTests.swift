@@ -1,13 +1,13 @@
 import Base
 import ClusterMetadata
 import KafkaProtocol
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 import Testing
 
 @testable import RaftController
+@testable import LogStorage
 
 /// What was answered, as a client would remember it.
 private struct Promises {

@@ -1,12 +1,12 @@
 import Base
 import ClusterMetadata
 import KafkaProtocol
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 
 @testable import RaftController
+@testable import LogStorage
 
 /// A controller on a simulated disk, started anew at will.
 final class ControllerFixture {

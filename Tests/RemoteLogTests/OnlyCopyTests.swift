@@ -47,7 +47,7 @@ import Testing
         let (lost, keys) = (partition.manifest[1], partition.keys)
         try partition.store.delete(keys.key(of: lost))
         let sources = try [0, 6, 12].compactMap { (start: Int64) in
-            try partition.log.closedSegment(at: Offset(start), .blocking)
+            try partition.log.tiering.closedSegment(at: Offset(start), .blocking)
         }
         func repair(_ sources: [ClosedSegment]) throws {
             try partition.writer.repair(lost, from: sources, keys, chunkByteCount: chunkByteCount) { _ in true

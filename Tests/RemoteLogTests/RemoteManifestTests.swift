@@ -65,7 +65,7 @@ import Testing
         let segments = (5..<TieringMachine.restoreLength + 10).map { segment(2 * $0, 2 * $0 + 2) }
         let source = try #require(
             RemoteManifest().applying(RemoteLogChange(.restore, startOffset: Offset(11), segments: segments)))
-        let tail = try TieredPartition(segments: []).log.tail(.blocking)
+        let tail = try TieredPartition(segments: []).log.tiering.tail(.blocking)
         var (entries, policy, phases) = (
             [String: String](), TieringMachine.Policy(), [RemoteManifest.Phase?]()
         )

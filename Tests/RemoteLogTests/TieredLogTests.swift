@@ -20,7 +20,7 @@ import Testing
         partition.policy.uploads = true
         try partition.run()
         try partition.expectBucket(0..<2)
-        #expect(try partition.log.unreadRecords(from: Offset(1)).count == 1)
+        #expect(try partition.log.search.unreadRecords(from: Offset(1)).count == 1)
     }
 
     @Test("records expire by time, and their objects after the grace period")
@@ -56,7 +56,7 @@ import Testing
         #expect(index.abortedTransactions(from: .zero, upTo: Offset(1)).map(\.producerID) == [ProducerID(7)])
 
         try partition.elect(segments: [])
-        try partition.log.restart(at: Offset(2), producers: index.producers)
+        try partition.log.tiering.restart(at: Offset(2), producers: index.producers)
         #expect(try partition.append(idempotent()).isDuplicate)
         try partition.append(TestBatches.batch())
         #expect(partition.log.lastStableOffset == Offset(3))

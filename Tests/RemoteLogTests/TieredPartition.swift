@@ -66,7 +66,7 @@ final class TieredPartition {
             try log.roll()
         }
         try followManifest()
-        try log.continueRemoteTier()
+        try log.tiering.prepareToLead()
     }
 
     @discardableResult
@@ -95,7 +95,7 @@ final class TieredPartition {
             machine.tick()
             let now = Timestamp(disk.clock.wallClockMilliseconds())
             for step in machine.takeSteps(
-                manifest, log.tail(.blocking), policy, now: now, milliseconds: tickCount)
+                manifest, log.tiering.tail(.blocking), policy, now: now, milliseconds: tickCount)
             where !hanging.contains(step.activity) {
                 let outcome = failing.contains(step.activity) ? nil : try perform(step)
                 if let outcome, !timingOut.contains(step.activity) {
@@ -105,7 +105,7 @@ final class TieredPartition {
                 }
             }
             try followManifest()
-            try log.deleteOldSegments()
+            try log.retention.deleteOldSegments()
         }
     }
 
@@ -117,7 +117,7 @@ final class TieredPartition {
         case .sweep(let sweep): try writer.run(sweep, keys)
         case .roll: try log.rollUnlessBusy()
         case .upload(let start):
-            guard let source = try log.closedSegment(at: start, .blocking) else { break }
+            guard let source = try log.tiering.closedSegment(at: start, .blocking) else { break }
             nonce += 1
             return .uploaded(
                 try writer.upload(

@@ -38,12 +38,12 @@ struct DamagedFollowerTests {
     func repair() throws {
         let fixture = try restarted()
         let log = try follow(PartitionAssignment.noLeader, inSync: [], fixture)
-        #expect(log.firstDamagedOffset == Offset(4) && log.logEndOffset == Offset(10))
+        #expect(log.repairs.firstDamagedOffset == Offset(4) && log.logEndOffset == Offset(10))
         log.place.onSuspicion = {}
         _ = try follow(2, inSync: [2, 3], fixture)
         #expect(fixture.manager.takeEffects(now: .zero).fetches.isEmpty)
         LogRepair(log, in: fixture.manager.logs).end(obstacle: "no copy", hasNoCopy: true)
-        #expect(log.damagedRanges == [Offset(4)..<Offset(5)])
+        #expect(log.repairs.damagedRanges == [Offset(4)..<Offset(5)])
         let fetches = fixture.manager.takeEffects(now: .zero).fetches
         #expect(fetches.flatMap(\.partitions).map(\.fetchOffset) == [Offset(10)])
     }

@@ -1,11 +1,11 @@
 import Base
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 import Testing
 
 @testable import Replication
+@testable import LogStorage
 
 /// A broker that follows broker 2, whose answers the tests write.
 final class FollowerFixture {

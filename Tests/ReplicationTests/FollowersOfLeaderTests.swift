@@ -1,9 +1,9 @@
-import LogStorage
 import RecordFormat
 import SimulationKit
 import Testing
 
 @testable import Replication
+@testable import LogStorage
 
 @Suite("A leader and its followers")
 struct FollowersOfLeaderTests {

@@ -1,10 +1,10 @@
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 import Testing
 
 @testable import Replication
+@testable import LogStorage
 
 @Suite("A partition that is led here")
 struct LeaderReplicaTests {

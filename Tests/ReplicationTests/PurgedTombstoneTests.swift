@@ -283,7 +283,7 @@ struct PurgedTombstoneTests {
         #expect(three.copyCount == copyCount)
         #expect(try scrub() == 1)
         #expect(
-            try one.fixture.disk.writtenBytes(purgedPath) == PurgedOffsetFile.encode(one.log.purgedEndOffset))
+            try one.fixture.disk.writtenBytes(purgedPath) == PurgedOffsetFile.encode(one.log.compaction.purgedEndOffset))
     }
 
     @Test("a purged end offset of format version 5 is read, and gets its checksum without a report of damage")
@@ -291,7 +291,7 @@ struct PurgedTombstoneTests {
         try eraseAndPurge()
         one.fixture.disk.overwrite(try purgedPath, with: Array("3\n".utf8))
         try one.restart()
-        #expect(try one.log.purgedEndOffset == Offset(3))
+        #expect(try one.log.compaction.purgedEndOffset == Offset(3))
         #expect(try scrub() == 0)
         #expect(one.fixture.disk.writtenBytes(try purgedPath) == Array("3 crc32c=1909385492\n".utf8))
     }
@@ -305,7 +305,7 @@ struct PurgedTombstoneTests {
         one.fixture.store.markCleanShutdown(brokerEpoch: one.brokerEpoch)
         one.fixture.disk.overwrite(path, with: Array("3 unknown\n".utf8))
         try one.restart()
-        #expect(try one.log.purgedEndOffset == Offset(3))
+        #expect(try one.log.compaction.purgedEndOffset == Offset(3))
     }
 
     @Test("no changed bit and no cut leaves a valid purged end offset", arguments: [0, 4711, Int64.max])
@@ -328,8 +328,8 @@ struct PurgedTombstoneTests {
     func uncleanElection() throws {
         try eraseAndPurge()
         try two.fetch(from: one, count: 1)
-        #expect(try two.log.purgedEndOffset > two.log.logEndOffset)
+        #expect(try two.log.compaction.purgedEndOffset > two.log.logEndOffset)
         elect(two, epoch: 1)
-        #expect(try two.log.purgedEndOffset == two.log.logEndOffset)
+        #expect(try two.log.compaction.purgedEndOffset == two.log.logEndOffset)
     }
 }

@@ -1,10 +1,10 @@
 import Base
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 
 @testable import Replication
+@testable import LogStorage
 
 /// A lane's replicas on a simulated disk.
 final class ReplicaFixture {

@@ -1,9 +1,9 @@
-import LogStorage
 import RecordFormat
 import SimulationKit
 import Testing
 
 @testable import Replication
+@testable import LogStorage
 
 /// Each pair of what the metadata says and what the broker is, carried out, and compared with its row of
 /// `RoleStep`.

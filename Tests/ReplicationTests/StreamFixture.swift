@@ -1,11 +1,11 @@
 import Base
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 import Testing
 
 @testable import Replication
+@testable import LogStorage
 
 /// Broker 1 leads a partition, and pushes it to broker 2. The tests carry the messages.
 final class StreamFixture {

@@ -24,8 +24,8 @@ public final class SimulatedAppendQueue: AppendQueue {
 
     public let name = "simulated"
     /// Set it before the first log is opened.
-    public var offloadsWrites = false
-    private let disk: SimulatedDisk
+    public var threadUse = DiskThreadUse.none
+    let disk: SimulatedDisk
     private let process: Incarnation
     /// Of requests that are submitted from now on.
     public var pace: Pace
@@ -92,12 +92,12 @@ public final class SimulatedAppendQueue: AppendQueue {
     }
 
     public func perform(
-        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
         _ handler: any AppendCompletionHandler
     ) {
         // The job and its event are two steps, so that other requests and crashes can come between them.
         queueCall(token, handler) { [unowned self] in
-            job.perform()
+            disk.asAnotherThread { job.perform() }
             queueCall(token, handler) { handler.appendQueue(completed: .written, token, failure: nil) }
             submit()
         }
@@ -134,7 +134,10 @@ public final class SimulatedAppendQueue: AppendQueue {
 
     private func schedule(_ request: Request) {
         let range: ClosedRange<UInt64> =
-            if case .writing = request.stage { pace.write } else { pace.sync }
+            switch (request.stage, request.target) {
+            case (.writing, _), (_, .call): pace.write
+            default: pace.sync
+            }
         request.dueNanoseconds =
             begin(disk.clock.monotonicNanoseconds()) + UInt64.random(in: range, using: &generator)
     }

@@ -27,6 +27,10 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// Called before each operation, on its thread: lets a test do in between what another thread might.
     public var beforeOperation: ((IOOperation, _ path: String) -> Void)?
 
+    /// Tells whether the caller is a lane that serves requests. Such a caller may only make calls that do not
+    /// wait for the disk; see `LaneRule`.
+    public var laneRule: LaneRule?
+
     /// `discardCache` leaves lost pages in the cache, as if it had not been called.
     public var keepsLostPages = false
 
@@ -194,6 +198,8 @@ public final class SimulatedDisk: @unchecked Sendable {
         cutShort: ((_ byPowerLoss: Bool) -> Void)? = nil, _ body: (_ isShort: Bool) throws(Refusal) -> Result
     ) throws(IOError) -> Result {
         beforeOperation?(operation, path)
+        // Requests of an append queue are carried out by the kernel or by threads.
+        if takesTime { laneRule?.check(operation, path, changes: changes, at: position, byteCount, self) }
         let outcome: Swift.Result<Result, Refusal> = lock.withLock {
             () -> Swift.Result<Result, Refusal> in
             guard process.isAlive, !powerIsOff else { return .failure(Refusal(.inputOutput)) }
@@ -225,6 +231,12 @@ public final class SimulatedDisk: @unchecked Sendable {
         case .success(let result): return result
         case .failure(let refusal): throw IOError(operation, path, refusal.errno)
         }
+    }
+
+    /// Runs `work` as a thread that may wait for the disk.
+    public func asAnotherThread<Value>(_ work: () throws -> Value) rethrows -> Value {
+        guard let laneRule else { return try work() }
+        return try laneRule.run(onLane: false, work)
     }
 
     private func writeBackNames() {

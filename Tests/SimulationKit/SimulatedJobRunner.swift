@@ -44,9 +44,11 @@ public final class SimulatedJobRunner: DiskJobRunner, @unchecked Sendable {
         case .idle(let time): if let time { schedule(source, at: time) }
         case .job(let job):
             queue.call(at: queue.drawSyncEnd()) { [self] in
-                perform(job)
-                source.finish(job)
-                startJob(of: source)
+                self.queue?.disk.asAnotherThread {
+                    perform(job)
+                    source.finish(job)
+                    startJob(of: source)
+                }
             }
         }
     }

@@ -105,7 +105,7 @@ final class JournalModel: PartitionLogObserver {
         for (offset, record) in formerRecords where found[offset] == record.number {
             records[offset] = record
         }
-        if log?.pendingCreation == nil {
+        if log?.state != .new {
             formerRecords = [:]
         } else if cutOffset == 0 {
             formerRecords.merge(records) { former, _ in former }

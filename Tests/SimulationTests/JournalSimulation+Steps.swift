@@ -78,7 +78,7 @@ extension JournalSimulation {
             if case .tooManyOpenFiles = error { return note("no file left") }
             throw error
         }
-        if log.commit.rolls.count > 1 { count("several queued rolls") }
+        if log.writer.rollCount > 1 { count("several queued rolls") }
         if durably { model.requestedOffset = end }
         if !defers { model.undeferredOffset = end }
     }
@@ -122,8 +122,8 @@ extension JournalSimulation {
     }
 
     private func deleteOldSegments(of log: PartitionLog) throws -> Int {
-        let deleted = try log.deleteOldSegments()
-        try log.removeDeletedFiles()
+        let deleted = try log.retention.deleteOldSegments()
+        try log.retention.removeDeletedFiles()
         return deleted
     }
 
@@ -131,7 +131,7 @@ extension JournalSimulation {
         let depth = Int64(1 + draw(generator.chance(1, in: 4) ? 20 : 3))
         let target = max(log.logStartOffset.rawValue, log.logEndOffset.rawValue - depth)
         note("truncate \(model.partition) to \(target)")
-        if log.commit.journaled?.hasLiveEntries == true { count("truncations of live entries") }
+        if log.writer.durability.journaled?.hasLiveEntries == true { count("truncations of live entries") }
         if generator.chance(1, in: 2) { try leaveJournalInBackground(log) }
         model.cutOffset = target
         try log.truncate(to: Offset(target))
@@ -144,7 +144,7 @@ extension JournalSimulation {
     private func leaveJournalInBackground(_ log: PartitionLog) throws {
         var hasLeft = false
         log.lane.flush()
-        log.afterLeavingJournal { hasLeft = true }
+        log.whenSettled { hasLeft = true }
         while !hasLeft, runAnything() {}
         try check(hasLeft || isTroubled, "\(log.partition) never leaves the journal")
     }
@@ -185,7 +185,7 @@ extension JournalSimulation {
         model.removeRecords(from: 0)
         let manager = lanes[model.laneIndex].manager
         attach(
-            try manager.create(model.partition, topicID: model.topicID, settings: model.settings), to: model)
+            try manager.createAndWait(model.partition, topicID: model.topicID, settings: model.settings), to: model)
     }
 
     // MARK: Compaction, moves and checkpoints
@@ -201,9 +201,9 @@ extension JournalSimulation {
                 try checkpoint(laneIndex: model.laneIndex)
             } while checkpointRounds[model.laneIndex] != nil && !isTroubled
         }
-        guard let cleanability = try log.cleanability(), cleanability.isDue(model.settings) else { return }
+        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(model.settings) else { return }
         model.allowCompaction(below: cleanability.endOffset.rawValue)
-        try runCleaning(log, try log.planCleaning(cleanability))
+        try runCleaning(log, try log.compaction.plan(cleanability))
         guard !isTroubled else { return }
         lanes[model.laneIndex].manager.lane.flush()
         guard !isTroubled, log.writtenEndOffset == log.logEndOffset else { return }
@@ -224,12 +224,12 @@ extension JournalSimulation {
             while true {
                 switch try round.next() {
                 case .group(let group):
-                    guard try log.commit(group, of: plan) else { throw CleaningError.cancelled }
-                case .finished(let summary): return log.finishCleaning(plan, summary)
+                    guard try log.compaction.commit(group, of: plan) else { throw CleaningError.cancelled }
+                case .finished(let summary): return log.compaction.finish(plan, summary)
                 }
             }
         } catch {
-            log.endCleaning(plan, because: .cancelled)
+            log.compaction.end(plan, because: .cancelled)
             throw error
         }
     }
@@ -246,9 +246,15 @@ extension JournalSimulation {
         let manager = lanes[model.laneIndex].manager
         let target = store.directories[log.directory === store.directories[0].directory ? 1 : 0]
         _ = try manager.beginMove(of: model.partition, to: target, id: (generator.next(), generator.next()))
-        guard
-            let moved = try manager.finishMove(of: model.partition, id: (generator.next(), generator.next()))
-        else {
+        var result: Result<PartitionLog?, LogError>?
+        manager.finishMove(of: model.partition, id: (generator.next(), generator.next())) { result = $0 }
+        // With threads of the disks, each stage ends in a later turn.
+        while result == nil {
+            for lane in lanes { lane.manager.lane.flush() }
+            let count = lanes.reduce(0) { $0 + $1.manager.lane.poll(waitNanoseconds: nil) }
+            if count == 0, lanes.allSatisfy({ $0.manager.lane.queue.pendingCount == 0 }) { break }
+        }
+        guard let moved = try result?.get() else {
             manager.cancelMove(of: model.partition)
             return nil
         }

@@ -140,15 +140,20 @@ final class JournalSimulation {
 
     /// A full disk has room again: the logs hold what they held, and go on without a restart.
     func resumeWithRoom() throws {
-        // An offloaded write may have failed without its log knowing yet.
-        for log in models.compactMap(\.log) where log.offloadsWrites { try? log.commit.drainWrites() }
+        // A write on another thread may have failed without its log knowing yet.
+        for log in models.compactMap(\.log) where !log.writer.executor.mayBlock { try? log.writer.drain() }
         note("room again")
         disk.liftFaults()
         wasRefused = false
         checkpointRounds = [:]
         store.watchDirectories()
-        for lane in lanes { lane.manager.retryDeletions() }
+        for lane in lanes {
+            lane.manager.retryDeletions()
+            lane.manager.lane.flush()
+        }
         for model in models {
+            // A new log that has got no files is given up.
+            if model.log?.isClosed == true, model.writtenOffset == 0 { model.detach() }
             lanes[model.laneIndex].manager.cancelMove(of: model.partition)
             guard let log = model.log else { continue }
             try log.syncNow()
@@ -255,7 +260,7 @@ final class JournalSimulation {
     /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
     private func leaveProcess() throws {
         countStatistics()
-        count("lost tails", models.count { $0.log?.commit.tail.isEmpty == false })
+        count("lost tails", models.count { $0.log?.writer.durability.hasTail == true })
         abandonLogs()
         for model in models { model.detach() }
         checkpointRounds = [:]
@@ -317,7 +322,7 @@ final class JournalSimulation {
 
     private func makeLane(_ fileSystem: SimulatedFileSystem, _ journals: Journals) -> Lane {
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
-        queue.offloadsWrites = bug == nil && seed % 3 == 2
+        queue.threadUse = bug == nil ? DiskThreadUse.allCases[Int(seed % 3)] : .none
         var used: any AppendQueue = queue
         if bug == .earlyReuse { used = BuggyAppendQueue(queue) }
         let lane = LogLane(queue: used, timeSource: disk.clock, journals: journals)
@@ -349,8 +354,10 @@ final class JournalSimulation {
     func attach(_ log: PartitionLog, to model: JournalModel) {
         model.attach(log)
         census.note(log, "log")
-        census.note(log.commit, "group commit")
-        if let journaled = log.commit.journaled { census.note(journaled.journal.shared, "journal") }
+        census.note(log.writer, "writer")
+        census.note(log.writer.durability, "durability")
+        census.note(log.writer.executor, "executor")
+        if let journaled = log.writer.durability.journaled { census.note(journaled.journal.shared, "journal") }
     }
 
     // MARK: Coverage

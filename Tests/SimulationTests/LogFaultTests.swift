@@ -164,6 +164,8 @@ struct LogFaultTests {
                 workload, DiskFaultPlan([fault]),
                 isFinal: { error in
                     if case .tooManyOpenFiles = error { return true }
+                    // The log repairs itself after a loss that the refusal has caused.
+                    if case .awaitsFileWork = error { return false }
                     Issue.record("refused for another reason: \(error)")
                     return true
                 })

@@ -27,7 +27,7 @@ extension LogSimulation {
             switch try round.next() {
             case .group(let next): group = next
             case .finished(let summary):
-                log.finishCleaning(round.plan, summary)
+                log.compaction.finish(round.plan, summary)
                 self.round = nil
                 count("rounds")
                 try compareRecords()
@@ -57,7 +57,7 @@ extension LogSimulation {
         try finishFileWork()
         swap.isRunning = true
         do {
-            guard try log.commit(group, of: round.plan, then: { [unowned self] in swap = (false, $0) }) else {
+            guard try log.compaction.commit(group, of: round.plan, then: { [unowned self] in swap = (false, $0) }) else {
                 swap.isRunning = false
                 return endRound(because: .cancelled)
             }
@@ -73,7 +73,7 @@ extension LogSimulation {
 
     private func endRound(because error: CleaningError) {
         guard let round else { return }
-        log.endCleaning(round.plan, because: error)
+        log.compaction.end(round.plan, because: error)
         self.round = nil
         group = nil
         count("rounds given up")
@@ -88,12 +88,12 @@ extension LogSimulation {
             log.advanceHighWatermark(to: Offset(model.highWatermark))
             try checkpoint()
         }
-        guard let cleanability = try log.cleanability(), cleanability.isDue(settings) else { return }
+        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(settings) else { return }
         note("compaction of \(cleanability.firstDirtyOffset) to \(cleanability.endOffset)")
         try check(
             cleanability.endOffset.rawValue <= model.endOffset,
             "the log ends at \(log.logEndOffset), model \(model.endOffset)")
-        let plan = try log.planCleaning(cleanability)
+        let plan = try log.compaction.plan(cleanability)
         model.planCompaction(
             below: cleanability.endOffset.rawValue, now: plan.now.latest,
             retention: settings.deleteRetentionMilliseconds)

@@ -99,7 +99,7 @@ extension LogSimulation {
         for _ in 0..<4 where model.endOffset > start {
             let sample = model[start + Int64(generator.next() % UInt64(model.endOffset - start))].timestamp
             let target = sample + Int64(generator.next() % 5) - 2
-            let found = try log.offset(forTimestamp: Timestamp(target), limit: .logEnd)
+            let found = try log.search.offset(forTimestamp: Timestamp(target), limit: .logEnd)
             let expected = model.offset(forTimestamp: target, from: start, below: model.endOffset)
             try check(
                 found?.offset.rawValue == expected,

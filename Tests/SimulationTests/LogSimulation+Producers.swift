@@ -150,7 +150,7 @@ extension LogSimulation {
             producers[batch.producerID] = producer
         }
         // While a truncation waits for room, the log still counts what it has to cut off.
-        if log.cutTarget == nil, log.startTarget == nil { try renewForgottenProducers() }
+        if !log.writer.owesSteps { try renewForgottenProducers() }
     }
 
     /// A producer that the log knows by less than its last batch is refused, and comes back with a new epoch,

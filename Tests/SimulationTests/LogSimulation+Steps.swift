@@ -44,7 +44,7 @@ extension LogSimulation {
     /// What the log says of its own progress may only grow, and is what must survive.
     func noteProgress() throws {
         // A log that never held a record is nowhere but in the metadata.
-        if log.pendingCreation == nil && !log.commit.hasUnsyncedFiles && directory.failure == nil {
+        if !log.state.isUnsaved && !log.writer.durability.progress.hasUnsyncedFiles && directory.failure == nil {
             existence = .there
         }
         try noteRetention()
@@ -56,8 +56,8 @@ extension LogSimulation {
             "synced \(log.syncedEndOffset), written \(log.writtenEndOffset), end \(log.logEndOffset)")
         // A disk that cannot be read any more ends compaction too.
         try check(
-            log.uncleanableReason == nil || disk.hasLostPower || directory.failure != nil,
-            "not compacted any more: \(log.uncleanableReason ?? "")")
+            log.compaction.uncleanableReason == nil || disk.hasLostPower || directory.failure != nil,
+            "not compacted any more: \(log.compaction.uncleanableReason ?? "")")
         model.syncedOffset = max(model.syncedOffset, log.syncedEndOffset.rawValue)
         model.writtenOffset = max(model.writtenOffset, log.writtenEndOffset.rawValue)
     }
@@ -73,7 +73,7 @@ extension LogSimulation {
 
     /// For an operation that would end the log's file work itself: the model has to see the result first.
     func finishFileWork() throws {
-        log.finishFileWork()
+        log.fileWork.finish()
         try noteRetention()
     }
 
@@ -116,9 +116,7 @@ extension LogSimulation {
         let highest = max(model[target].batchOffset, start)
         possibleEnd = lowest
         // Of a batch that compaction has dropped, nothing holds the target.
-        let end = try log.truncate(to: Offset(target), inBackground: true).rawValue
-        // Waits for the truncation's file work, as the next append would.
-        try log.checkChangeable()
+        let end = try log.truncate(to: Offset(target)).rawValue
         try directory.checkOnline()
         try check(
             end >= lowest && end <= highest, "truncated to \(end), expected \(lowest) to \(highest)")
@@ -144,7 +142,7 @@ extension LogSimulation {
             // A full disk leaves the log as it was, or it is finished when there is room.
             if directory.failure == nil {
                 possibleEnd = nil
-                if log.startTarget == nil { possibleBeginning = nil }
+                if log.segments.active.files.state != .planned { possibleBeginning = nil }
             }
             throw error
         }
@@ -227,7 +225,7 @@ extension LogSimulation {
     private func read() throws {
         note("read")
         try compareRecords()
-        if log.writtenEndOffset == log.logEndOffset { try compareDerived() }
+        if log.writtenEndOffset == log.logEndOffset, !log.truncationState.awaitsReplay { try compareDerived() }
     }
 
     /// Deletes the log, at once or not to be found by the next start, and begins another.
@@ -272,6 +270,6 @@ extension LogSimulation {
         possibleBeginning = nil
         listener.lostFrom = nil
         producers.removeAll()
-        adoptLog(try manager.create(Self.partition, topicID: topicID, settings: settings))
+        adoptLog(try manager.createAndWait(Self.partition, topicID: topicID, settings: settings))
     }
 }

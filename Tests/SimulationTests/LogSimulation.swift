@@ -110,7 +110,8 @@ final class LogSimulation {
         journalOptions.demandCount = 0
         self.journalOptions = journalOptions
         try start()
-        adoptLog(try manager.create(Self.partition, topicID: topicID, settings: settings))
+        _ = recoverLogs()
+        adoptLog(try manager.createAndWait(Self.partition, topicID: topicID, settings: settings))
     }
 
     deinit { if let manager { manager.all.forEach { $0.abandon() } } }
@@ -123,8 +124,10 @@ final class LogSimulation {
         self.log = log
         log.observer = WeakLogObserver(listener)
         census.note(log, "log")
-        census.note(log.commit, "group commit")
-        existence = log.pendingCreation == nil ? .there : .undecided
+        census.note(log.writer, "writer")
+        census.note(log.writer.durability, "durability")
+        census.note(log.writer.executor, "executor")
+        existence = !log.state.isUnsaved ? .there : .undecided
     }
 
     /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
@@ -158,7 +161,7 @@ final class LogSimulation {
             return UniqueID(high: nextID, low: nextID)
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
-        queue.offloadsWrites = seed % 4 == 2
+        queue.threadUse = [.none, .exceptForWrites, .forAllCalls, .none][Int(seed % 4)]
         let lane = LogLane(
             queue: queue, timeSource: clock,
             journals: Journals(options: journalOptions, makeRunner: SimulatedJobRunner.maker(queue)))
@@ -217,8 +220,12 @@ final class LogSimulation {
 
     /// Takes back what the log said was lost.
     private func learnLosses() throws {
+        if log?.isClosed == true, directory.failure == nil {
+            try check(model.syncedOffset == 0, "a log with synced records was given up")
+            log = nil
+        }
         if let lost = listener.lostFrom {
-            try check(lost >= model.syncedOffset, "lost from \(lost), synced up to \(model.syncedOffset)")
+            try check(lost >= promisedAfterFailure, "lost from \(lost), synced up to \(promisedAfterFailure)")
             listener.lostFrom = nil
             // On a disk that failed the bytes may be there all the same, when it is started again.
             if directory.failure == nil, log != nil {
@@ -250,12 +257,12 @@ final class LogSimulation {
         fileThreads?.runAll()
         checkpointRound = nil
         directory.watch()
-        guard log != nil else { return try create() }
         manager.lane.flush()
         while manager.lane.queue.pendingCount > 0 { manager.lane.poll(waitNanoseconds: nil) }
         try learnLosses()
+        guard log != nil else { return try create() }
         // What ran out of room when it had begun is finished now.
-        try log.checkChangeable()
+        try log.complete { [log = log!] () throws(LogError) in try log.checkChangeable() }
         if let possibleBeginning, log.logStartOffset.rawValue == possibleBeginning, log.byteCount == 0 {
             try takeBeginning(at: possibleBeginning)
         } else if let possibleEnd, log.logEndOffset.rawValue != model.endOffset {

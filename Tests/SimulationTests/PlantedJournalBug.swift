@@ -72,9 +72,9 @@ final class BuggyAppendQueue: AppendQueue {
     }
 
     func sync(_ file: any File, _ token: CompletionToken, _ handler: any AppendCompletionHandler) {
-        guard let commit = handler as? GroupCommit,
-            commit.journaled?.isCheckpointed == false, !commit.hasUnsyncedFiles,
-            commit.syncedEndOffset == commit.writtenEndOffset
+        guard let log = handler as? LogDurability,
+            log.journaled?.isCheckpointed == false, !log.progress.hasUnsyncedFiles,
+            log.syncedEndOffset == log.writtenEndOffset
         else { return queue.sync(file, token, handler) }
         queue.write([], to: file, at: 0, thenSync: false, token, EarlySync(handler))
     }
@@ -82,6 +82,15 @@ final class BuggyAppendQueue: AppendQueue {
     func sync(directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
     {
         queue.sync(directory: directory, token, handler)
+    }
+
+    var threadUse: DiskThreadUse { queue.threadUse }
+
+    func perform(
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        queue.perform(job, onDevice: device, token, handler)
     }
 
     func submit() { queue.submit() }

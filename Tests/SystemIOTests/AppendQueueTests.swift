@@ -17,7 +17,7 @@ enum QueueKind: String, CaseIterable, Sendable, CustomStringConvertible {
         case .ringOfEight: try RingAppendQueue(entries: 8)
         case .epoll: try EpollAppendQueue()
         case .epollWithOneThread: try EpollAppendQueue(syncThreads: 1)
-        case .offloading: try EpollAppendQueue(offloadsWrites: true)
+        case .offloading: try EpollAppendQueue(threadUse: .forAllCalls)
         }
     }
 }
@@ -63,6 +63,22 @@ struct AppendQueueTests {
     }
 
     func token(_ value: UInt64) -> CompletionToken { CompletionToken(rawValue: value) }
+
+    @Test("A job runs on another thread, beside the syncs, and wakes a poll", arguments: QueueKind.allCases)
+    func jobs(_ kind: QueueKind) throws {
+        final class Job: DiskJob {
+            let release = Pause()
+            func perform() { release.wait(nanoseconds: 30_000_000_000) }
+        }
+        let (queue, recorder, job) = (try kind.make(), Recorder(), Job())
+        queue.perform(job, onDevice: 1, token(1), recorder)
+        queue.sync(try newFile(), token(2), recorder)
+        while recorder.entries.isEmpty { queue.poll(waitNanoseconds: nil) }
+        #expect(recorder.entries.map(\.token) == [2] && queue.pendingCount == 1)
+        job.release.end()
+        finish(queue)
+        #expect(recorder.events(of: 1) == [.written])
+    }
 
     @Test(
         "A write is told once, a synced write twice and in order, a sync once", arguments: QueueKind.allCases)

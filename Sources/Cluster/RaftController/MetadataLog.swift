@@ -320,7 +320,7 @@ public final class MetadataLog {
     func deleteRecords(before offset: Offset) throws(LogError) {
         log.advanceHighWatermark(to: offset)
         if offset > log.logStartOffset { try log.advanceLogStart(to: offset) }
-        try log.deleteOldSegments()
+        try log.retention.deleteOldSegments()
     }
 
     var now: Timestamp { Timestamp(manager.lane.timeSource.wallClockMilliseconds()) }

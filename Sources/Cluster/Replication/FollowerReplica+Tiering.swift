@@ -65,7 +65,7 @@ extension ReplicaManager {
             else { return }
             follower.leaderOffsets = nil
             do throws(LogError) {
-                try log.restart(at: offset, producers: producers)
+                try log.tiering.restart(at: offset, producers: producers)
                 follower.skip.isDone = true
             } catch {
                 context.logger.log(

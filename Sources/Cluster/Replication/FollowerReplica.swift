@@ -68,7 +68,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
 
     /// Whether a pause of fetches may end: the disk works, and no answer waits for it.
     var canFetch: Bool {
-        log.directory.failure == nil && fileWaitCount == 0 && !waitsForRepair && !awaitsDisk
+        log.directory.failure == nil && fileWaitCount == 0 && !waitsForRepair && isWritten
     }
 
     /// Whether the replica fetches nothing until the first attempt to repair its log has ended. It would
@@ -76,16 +76,11 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     var waitsForRepair: Bool {
         guard beganDamaged, let nodeID = fetcher?.context.nodeID else { return false }
         let inSync = assignment.inSyncReplicas
-        return !inSync.contains(nodeID) && inSync.count >= assignment.neededInSyncReplicas && log.awaitsRepair
+        return !inSync.contains(nodeID) && inSync.count >= assignment.neededInSyncReplicas && log.repairs.awaitsRepair
     }
 
     /// Whether all of the log is in its file. Only then may the leader be told where it ends.
-    var isWritten: Bool {
-        log.writtenEndOffset == log.logEndOffset && !(log.offloadsWrites && log.hasUnsyncedTail)
-    }
-
-    /// Whether it takes another thread for `isWritten` to become true.
-    var awaitsDisk: Bool { log.offloadsWrites && !isWritten }
+    var isWritten: Bool { log.isInFiles }
 
     // MARK: What metadata says
 
@@ -110,8 +105,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
 
     /// Prepares the log for the records of another leader.
     func beginFetching() throws(LogError) {
-        try log.limitPurgedEndOffset()
-        beganDamaged = log.awaitsRepair
+        try log.compaction.limitPurgedEndOffset()
+        beganDamaged = log.repairs.awaitsRepair
     }
 
     /// The log has moved to another directory.
@@ -136,8 +131,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         fetchState.hasFetchedRecords = false
         guard let stream = stream.take() else { return }
         stream.remove(slot: streamSlot)
-        // The next fetch reports all records as written. With several disks it waits for the journal instead.
-        if log.syncedEndOffset < log.writtenEndOffset, !log.offloadsWrites { try? log.writeTail() }
+        // The next fetch reports all records as written.
+        if log.syncedEndOffset < log.writtenEndOffset { try? log.writeTail() }
         fetcher?.note(self)
     }
 
@@ -196,7 +191,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         let start = min(leaderOffsets.logStart, log.highWatermark)
         guard start > log.logStartOffset, assignment.leaderStart != .late else { return }
         // After a failure the offset stays unconfirmed, and `ReplicaManager.retry` writes it again.
-        try? log.advanceLogStartDurably(to: ownStart(following: start))
+        try? log.checkpoints.advanceLogStartDurably(to: ownStart(following: start))
         stream?.note(self)
     }
 
@@ -206,7 +201,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     var request: ReplicaFetchPartition {
         ReplicaFetchPartition(
             partition: partition, topicID: topicID, fetchOffset: log.logEndOffset,
-            syncedEndOffset: durableEndOffset, logStartOffset: log.confirmedLogStartOffset,
+            syncedEndOffset: durableEndOffset, logStartOffset: log.checkpoints.confirmedLogStartOffset,
             currentLeaderEpoch: leaderEpoch, lastFetchedEpoch: log.latestLeaderEpoch ?? .none,
             wantsRecords: true)
     }
@@ -254,13 +249,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             else { throw error }
             // The leader's log starts inside of a batch, because records were deleted. A log with nothing
             // behind that start begins with the whole batch; its start follows the leader's afterwards.
-            try log.truncateFullyAndStart(at: found, because: reasonBelowLeaderStart)
-            do { try append() } catch {
-                guard case .awaitsFileWork = error else { throw error }
-                // These records cannot be fetched again: the log now ends below the leader's start.
-                log.finishFileWork()
-                try append()
-            }
+            try log.truncation.beginRestart(at: found, because: reasonBelowLeaderStart)
+            try append()
         }
     }
 
@@ -278,11 +268,11 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         leaderOffsets = nil
         if endOffset < log.logStartOffset {
             // Nothing of this log stays.
-            try log.truncateFullyAndStart(at: endOffset, because: reason)
+            try log.truncation.beginRestart(at: endOffset, because: reason)
         } else {
-            try log.truncate(to: endOffset, because: reason, inBackground: true)
+            try log.truncation.begin(to: endOffset, because: reason)
         }
-        try log.limitPurgedEndOffset()
+        try log.compaction.limitPurgedEndOffset()
     }
 
     /// Drops all records and goes on where the leader's log starts: they are older than all of the leader's,
@@ -291,9 +281,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         leaderOffsets = nil
         // The leader of a tiered partition starts where its local records do, so these are not expired.
         let hasExpired = log.logEndOffset <= leaderLogStart && !log.isTiered
-        try log.truncateFullyAndStart(
+        try log.truncation.beginRestart(
             at: leaderLogStart, because: hasExpired ? reasonBelowLeaderStart : .freshCopy)
-        log.startsLate = assignment.leaderStart == .late
-        try log.limitPurgedEndOffset()
+        log.retention.startsLate = assignment.leaderStart == .late
+        try log.compaction.limitPurgedEndOffset()
     }
 }

@@ -170,7 +170,7 @@ extension LeaderReplica {
         }
         // Such a follower would drop its log, which may have the only copy of what this one lacks. Or it
         // would copy a half-repaired compacted part, and pass for complete.
-        if progress.fetchOffset < log.purgedEndOffset, log.lacksRecords {
+        if progress.fetchOffset < log.compaction.purgedEndOffset, log.repairs.lacksRecords {
             throw .log(partition, .awaitsRepair(reason: "a follower cannot copy a damaged log"))
         }
         if let diverging = divergence(of: progress) {
@@ -179,7 +179,7 @@ extension LeaderReplica {
         }
         guard progress.fetchOffset <= log.writtenEndOffset else { throw outOfRange(progress.fetchOffset) }
         followers[index].recordProgress(
-            progress, leaderEndOffset: log.writtenEndOffset, purgeCount: log.purgeCount, isSynced: isSynced,
+            progress, leaderEndOffset: log.writtenEndOffset, purgeCount: log.compaction.purgeCount, isSynced: isSynced,
             now: now)
         updateCount(index, now: now)
         proposeAddition(index, now)

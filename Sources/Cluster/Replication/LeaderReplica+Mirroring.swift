@@ -53,20 +53,20 @@ extension LeaderReplica {
         logAdvanced(log)
     }
 
-    /// Drops all records and goes on at `offset`, durably. Followers then do the same.
+    /// Drops all records and goes on at `offset`; see `LogTruncation`. Followers then do the same.
     public func restart(at offset: Offset) throws(LogError) {
-        try log.truncateFullyAndStart(
+        try log.truncation.beginRestart(
             at: offset, because: offset >= log.logEndOffset ? .retention : .divergence)
         try beginAtLogEnd()
     }
 
-    /// Removes the records from `offset` on, durably. Followers notice that only if the present leader epoch
+    /// Removes the records from `offset` on, likewise. Followers notice that only if the present leader epoch
     /// has no records.
     public func cut(to offset: Offset) throws(LogError) {
         // With a later epoch in the log, the order comes from metadata that are out of date.
         guard offset < log.logEndOffset, log.latestLeaderEpoch ?? .none <= leaderEpoch else { return }
         if offset <= log.logStartOffset { return try restart(at: offset) }
-        try log.truncate(to: offset, because: .divergence)
+        try log.truncation.begin(to: offset, because: .divergence)
         try beginAtLogEnd()
     }
 }

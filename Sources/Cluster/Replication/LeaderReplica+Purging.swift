@@ -31,10 +31,10 @@ extension LeaderReplica {
             return diverging
         }
         if startsTooLate(progress) { return .wholeLog }
-        guard progress.fetchOffset < log.purgedEndOffset, !progress.isLogEmpty else { return nil }
+        guard progress.fetchOffset < log.compaction.purgedEndOffset, !progress.isLogEmpty else { return nil }
         let follower = followers.first { $0.nodeID == progress.nodeID }
         let isCopyCurrent =
-            follower?.brokerEpoch == progress.brokerEpoch && follower?.copyPurgeCount == log.purgeCount
+            follower?.brokerEpoch == progress.brokerEpoch && follower?.copyPurgeCount == log.compaction.purgeCount
         return isCopyCurrent ? nil : .wholeLog
     }
 

@@ -54,7 +54,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         invariant(
             assignment.leader == nodeID && assignment.replicas.contains(nodeID),
             "\(assignment.partition): only the elected replica leads")
-        do { try log.continueRemoteTier() } catch { throw .log(assignment.partition, error) }
+        do { try log.tiering.prepareToLead() } catch { throw .log(assignment.partition, error) }
         self.log = log
         self.assignment = assignment
         self.nodeID = nodeID
@@ -68,7 +68,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         log.observer = self
         do {
             try log.assignLeaderEpoch(assignment.leaderEpoch)
-            try log.limitPurgedEndOffset()
+            try log.compaction.limitPurgedEndOffset()
         } catch {
             log.observer = nil
             throw .log(assignment.partition, error)
@@ -165,7 +165,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         updateFollowers()
         beginWatch()
         try log.assignLeaderEpoch(leaderEpoch)
-        try log.limitPurgedEndOffset()
+        try log.compaction.limitPurgedEndOffset()
         wakeFetches()
     }
 
@@ -324,7 +324,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         } catch {
             throw .log(partition, error)
         }
-        if offset ?? log.highWatermark >= log.logStartOffset { log.startsLate = false }
+        if offset ?? log.highWatermark >= log.logStartOffset { log.retention.startsLate = false }
         wakeFetches()
         return log.logStartOffset
     }

@@ -17,13 +17,13 @@ extension FollowerReplica {
     func examineLeaderStart(_ start: Offset) {
         switch assignment.leaderStart {
         case .late: break
-        case .unchecked: log.doubtLogStart(start)
+        case .unchecked: log.retention.doubtLogStart(start)
         case .agreed:
             // DeleteRecords waits for the in-sync replicas, so a new leader cannot know of more than they do.
             guard leaderOffsets == nil, let nodeID = fetcher?.context.nodeID,
                 inSyncAtElection.contains(nodeID)
             else { return }
-            log.doubtLogStart(start)
+            log.retention.doubtLogStart(start)
         }
     }
 
@@ -35,14 +35,14 @@ extension ReplicaManager {
     /// Whether a log lacks first records that another replica may have. Once it is known that none has, the
     /// log's start is the partition's.
     public func reviewLateStart(of partition: TopicPartition) -> Bool {
-        guard let log = logs[partition], log.startsLate else { return false }
+        guard let log = logs[partition], log.retention.startsLate else { return false }
         if let follower = follower(of: partition) {
-            log.startsLate =
+            log.retention.startsLate =
                 follower.assignment.leaderStart == .late
                 || follower.leaderOffsets?.logStart ?? .zero < log.logStartOffset
         } else if let leader = try? leader(of: partition) {
-            log.startsLate = leader.followers.contains { $0.logStartOffset < log.logStartOffset }
+            log.retention.startsLate = leader.followers.contains { $0.logStartOffset < log.logStartOffset }
         }
-        return log.startsLate
+        return log.retention.startsLate
     }
 }

@@ -16,7 +16,7 @@ struct RemoteReplica {
     /// Where the leader's log ended at some earlier fetch. When the follower gets there it has caught up with
     /// the leader of that time. Stays until then: each fetch of a busy partition finds a longer log.
     private var mark: (endOffset: Offset, time: Duration)?
-    /// `PartitionLog.purgeCount` when the follower began to fill an empty log; nil if it has not.
+    /// `PartitionLog.compaction.purgeCount` when the follower began to fill an empty log; nil if it has not.
     private(set) var copyPurgeCount: Int?
     /// Whether the high watermark waits for it.
     var counts = false

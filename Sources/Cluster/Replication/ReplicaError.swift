@@ -35,7 +35,9 @@ extension ReplicaError {
     /// Whether the same may succeed later without a change of this partition.
     var mayPass: Bool {
         switch self {
-        case .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair), .log(_, .diskHangs): true
+        case .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair), .log(_, .diskHangs),
+            .log(_, .awaitsFileWork):
+            true
         default: false
         }
     }

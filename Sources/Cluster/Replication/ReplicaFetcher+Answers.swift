@@ -23,18 +23,35 @@ extension ReplicaFetcher {
             replica.fetchState.retryTime == nil || replica.fetchState.isThrottled
         else { return }
         if log.isTiered, replica.awaitsSkip(after: fetched, context, now) { return delay(replica, now) }
-        guard log.worksInBackground, replica.mayTruncate(for: fetched, nodeID: context.nodeID) else {
-            return apply(fetched, asked, replica, now)
+        guard log.fileWork.isInBackground, replica.mayTruncate(for: fetched, nodeID: context.nodeID) else {
+            return change(replica, now) { () throws(LogError) in try apply(fetched, asked, replica, now) }
         }
-        // After a failover hundreds of logs may diverge. Each is truncated in a turn of its own.
+        applyWhenSettled(fetched, asked, replica, now, attemptsLeft: Self.truncationAttemptLimit)
+    }
+
+    /// The first attempt has the truncation planned, and the second uses the plan, unless the log has changed.
+    private static let truncationAttemptLimit = 4
+
+    /// After a failover hundreds of logs may diverge. Each is truncated in a turn of its own.
+    private func applyWhenSettled(
+        _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
+        _ now: Duration, attemptsLeft: Int
+    ) {
         pauseForFileWork(replica, now) { [self] in
-            guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.fetchOffset == log.logEndOffset
+            guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.fetchOffset == replica.log.logEndOffset
             else { return }
-            apply(fetched, asked, replica, now)
+            change(replica, now) { () throws(LogError) in
+                do throws(LogError) {
+                    try apply(fetched, asked, replica, now)
+                } catch {
+                    guard case .awaitsFileWork = error, attemptsLeft > 1 else { throw error }
+                    applyWhenSettled(fetched, asked, replica, now, attemptsLeft: attemptsLeft - 1)
+                }
+            }
         }
     }
 
-    /// Leaves a replica out of the requests until its log has left the journal and its file work has ended.
+    /// Leaves a replica out of the requests until its log is settled.
     /// Then runs `step`, unless the replica has left or its log has moved, and waits for the file work of
     /// `step` too.
     func pauseForFileWork(
@@ -45,51 +62,49 @@ extension ReplicaFetcher {
         let log = replica.log
         let resume = { [self] in
             if replica.fetcher === self, replica.log === log { step() }
-            log.afterFileWork { [context] in
+            log.fileWork.after { [context] in
                 replica.fileWaitCount -= 1
                 context.hasEffects = true
             }
         }
-        log.afterLeavingJournal { log.afterFileWork(resume) }
+        log.whenSettled { log.fileWork.after(resume) }
     }
 
     private func apply(
         _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
         _ now: Duration
-    ) {
+    ) throws(LogError) {
         let log = replica.log
-        change(replica, now) { () throws(LogError) in
-            switch fetched.result {
-            case .records(let records):
-                if replica.endsUnconfirmed(at: fetched.logStartOffset, nodeID: context.nodeID) {
-                    try replica.startAnew(at: fetched.logStartOffset)
-                }
-                countThrottled(records?.byteCount ?? 0, of: replica, now)
-                try replica.append(
-                    records, highWatermark: fetched.highWatermark, logStart: fetched.logStartOffset)
-                if records != nil { replica.fetchState.hasFetchedRecords = true }
-                // Holds the next poll back until the records are written.
-                if replica.awaitsDisk { note(replica) }
-                replica.fetchState.failureCount = 0
-                replica.fetchState.hasRefused = false
-            case .diverging(let diverging) where diverging == .wholeLog:
-                context.logger.log(
-                    .warn,
-                    log.latestLeaderEpoch == nil
-                        ? "log is copied again: the leader has earlier records"
-                        : "log is copied again: this replica may lack tombstones that compaction has removed",
-                    [LogField("partition", replica.partition), LogField("logEndOffset", log.logEndOffset)])
-                try replica.startAnew(at: max(fetched.logStartOffset, .zero))
-            case .diverging(let diverging):
-                guard asked.lastFetchedEpoch == log.latestLeaderEpoch else { return }
-                try context.truncate(replica, to: diverging, now: now)
-            case .failed(.offsetOutOfRange):
-                let start = fetched.logStartOffset
-                guard start > log.logEndOffset || start >= .zero && log.logStartOffset == log.logEndOffset
-                else { return delay(replica, now) }
-                try replica.startAnew(at: start)
-            case .failed: delay(replica, now)
+        switch fetched.result {
+        case .records(let records):
+            if replica.endsUnconfirmed(at: fetched.logStartOffset, nodeID: context.nodeID) {
+                try replica.startAnew(at: fetched.logStartOffset)
             }
+            countThrottled(records?.byteCount ?? 0, of: replica, now)
+            try replica.append(
+                records, highWatermark: fetched.highWatermark, logStart: fetched.logStartOffset)
+            if records != nil { replica.fetchState.hasFetchedRecords = true }
+            // Holds the next poll back until the records are written.
+            if !replica.isWritten { note(replica) }
+            replica.fetchState.failureCount = 0
+            replica.fetchState.hasRefused = false
+        case .diverging(let diverging) where diverging == .wholeLog:
+            context.logger.log(
+                .warn,
+                log.latestLeaderEpoch == nil
+                    ? "log is copied again: the leader has earlier records"
+                    : "log is copied again: this replica may lack tombstones that compaction has removed",
+                [LogField("partition", replica.partition), LogField("logEndOffset", log.logEndOffset)])
+            try replica.startAnew(at: max(fetched.logStartOffset, .zero))
+        case .diverging(let diverging):
+            guard asked.lastFetchedEpoch == log.latestLeaderEpoch else { return }
+            try context.truncate(replica, to: diverging, now: now)
+        case .failed(.offsetOutOfRange):
+            let start = fetched.logStartOffset
+            guard start > log.logEndOffset || start >= .zero && log.logStartOffset == log.logEndOffset
+            else { return delay(replica, now) }
+            try replica.startAnew(at: start)
+        case .failed: delay(replica, now)
         }
     }
 
@@ -118,7 +133,7 @@ extension ReplicaFetcher {
     /// Runs a change of the replica's log. If that fails, the replica fetches again after a pause.
     @inline(__always)
     private func change(_ replica: FollowerReplica, _ now: Duration, _ body: () throws(LogError) -> Void) {
-        // A truncation would block the lane on that disk at once, and appends when the page cache is full.
+        // Appends would pile up in memory, or block the lane when the page cache is full.
         if replica.log.directory.activity.pace == .hanging { return delay(replica, now) }
         do {
             try body()

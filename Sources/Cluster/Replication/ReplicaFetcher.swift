@@ -34,7 +34,7 @@ final class ReplicaFetcher {
     /// Set while the immediate request asks for records. The next poll would get the same ones, so it waits
     /// for the answer, but only until this time.
     private var pollWaitEnd: Duration?
-    /// Until when the next poll waits for offloaded writes.
+    /// Until when the next poll waits for queued appends to be written.
     private var diskWaitEnd: Duration?
     /// A little more than the longest pause with which the kernel throttles a write.
     private static let longestDiskWait = Duration.milliseconds(250)
@@ -214,7 +214,7 @@ final class ReplicaFetcher {
 
     /// Pauses the replicas whose writes hold a poll back for too long, so that those on other disks go on.
     private func leaveOutUnwritten(_ now: Duration) {
-        guard poll.isDue(now), noted.contains(where: { isActive($0) && $0.awaitsDisk }) else {
+        guard poll.isDue(now), noted.contains(where: { isActive($0) && !$0.isWritten }) else {
             diskWaitEnd = nil
             return
         }
@@ -224,7 +224,7 @@ final class ReplicaFetcher {
         }
         guard end <= now else { return }
         diskWaitEnd = nil
-        for replica in noted where isActive(replica) && replica.awaitsDisk { delay(replica, until: now) }
+        for replica in noted where isActive(replica) && !replica.isWritten { delay(replica, until: now) }
     }
 
     /// Moves partitions from the session to streams. No poll is under way, so no record comes twice.

@@ -233,7 +233,9 @@ public final class ReplicaManager {
     private func takeOffline(_ assignment: PartitionAssignment, _ nodeID: Int32, _ error: ReplicaError) {
         let partition = assignment.partition
         // Once is enough of what is tried again and again.
-        if postponed[partition] == nil {
+        if case .log(_, .awaitsFileWork) = error {
+            logs[partition]?.whenSettled { [weak logs] in logs?.noteLogChanged(partition) }
+        } else if postponed[partition] == nil {
             logger.log(
                 .error, "partition offline", [LogField("partition", partition), LogField("reason", error)])
         }
@@ -251,7 +253,7 @@ public final class ReplicaManager {
     @discardableResult
     public func retry() -> [RoleChange] {
         logs.retryDeletions()
-        for case .follower(let follower) in replicas.values { try? follower.log.retryLogStartWrite() }
+        for case .follower(let follower) in replicas.values { try? follower.log.checkpoints.retryLogStartWrite() }
         var changes: [RoleChange] = []
         for (partition, waiting) in postponed {
             let change = apply(waiting.assignment, nodeID: waiting.nodeID)
@@ -260,6 +262,29 @@ public final class ReplicaManager {
             changes.append(change)
         }
         return changes
+    }
+
+    /// Follows `LogManager.onLogChanged`: gives a partition its role again, with the log that it has now.
+    public func reopen(_ partition: TopicPartition) -> RoleChange? {
+        var assignment = postponed[partition]?.assignment
+        let previous = role(of: partition)
+        switch replicas[partition] {
+        case .leader(let leader) where leader.log !== logs[partition]:
+            assignment = leader.assignment
+            leader.end(.notLeader(partition))
+        case .follower(let follower) where follower.log !== logs[partition]:
+            assignment = follower.assignment
+            follower.end()
+        case .offline: break
+        default: return nil
+        }
+        guard let assignment else { return nil }
+        replicas[partition] = .offline(reason: "its log is being opened")
+        let change = apply(assignment, nodeID: context.nodeID)
+        guard previous == .leader else { return change }
+        return RoleChange(
+            partition: partition, previous: previous, current: change.current,
+            coordinators: change.coordinators == .start ? .restart : .stop)
     }
 
     private func log(for assignment: PartitionAssignment) throws(ReplicaError) -> PartitionLog {

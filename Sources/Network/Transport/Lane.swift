@@ -49,8 +49,8 @@ public final class Lane: @unchecked Sendable {
     let isStopping = Atomic<Bool>(false)
     /// Whether another lane's thread is currently running this lane's work (a visit).
     public internal(set) var isVisited = false { didSet { visitChanged(isVisited) } }
-    /// Called on the visitor's thread, with true when a visit begins and with false when it ends.
-    public var visitChanged: (Bool) -> Void = { _ in }
+    /// Called on the visitor's thread, with true when a visit begins and with false when it ends. For tests.
+    var visitChanged: (Bool) -> Void = { _ in }
     /// When the sleeping lane wakes for its next timer, in nanoseconds of the monotonic clock.
     var sleepDeadline = UInt64.max
     /// The number of open connections assigned to this lane, for balancing new ones between lanes.

@@ -153,7 +153,8 @@ final class NodeAssembly: @unchecked Sendable {
         for lane in platform.lanes {
             let logLane = LogLane(
                 queue: try platform.makeAppendQueue(lane), timeSource: clock,
-                journals: platform.journals, seed: SystemRandom.seed())
+                journals: platform.journals,
+                syncDelayMilliseconds: configuration.settings[BrokerSettings.syncDelayMilliseconds], seed: SystemRandom.seed())
             let logs = LogManager(store: store, lane: logLane)
             let replicas = ReplicaManager(
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)
@@ -293,7 +294,7 @@ final class NodeAssembly: @unchecked Sendable {
         settings.updateConnectionLimits()
         isolation = Isolation(lanes, platform.fileSystem)
         isolation?.start()
-        DirectoryWatch(core, controller, threads: platform.diskThreads, gaveUp: gaveUp).start()
+        DirectoryWatch(lanes.first, controller, threads: platform.diskThreads, gaveUp: gaveUp).start()
         lanes.first.serviceIfRunning(NodeTLSWatch.self)?.start()
         KerberosWatch(core, workers: authentication.workers).start()
         for tokens in configuration.security.tokens.values {

@@ -90,7 +90,7 @@ extension ErrorMapping {
     static func coordinatorError(_ error: ReplicaError) -> CoordinatorLogError {
         switch error {
         case .notEnoughReplicas, .log(_, .noSpace), .log(_, .tooManyOpenFiles), .log(_, .awaitsRepair),
-            .log(_, .diskHangs):
+            .log(_, .diskHangs), .log(_, .awaitsFileWork):
             .unavailable
         case .log(_, .batchTooLarge), .log(_, .appendTooLarge): .tooLarge
         case .log(_, .producer(let error)): .refused(code(error))

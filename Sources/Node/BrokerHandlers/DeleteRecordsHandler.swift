@@ -117,7 +117,7 @@ enum DeleteRecordsHandler {
             let start = try leader.deleteRecords(before: offset)
             return Deleted(
                 partition: partition, answer: Answer(lowWatermark: start.rawValue),
-                write: broker.core.logs.noteLogStart(of: leader.log))
+                write: leader.log.checkpoints.noteLogStart())
         } catch {
             return refuse(ErrorMapping.code(error))
         }

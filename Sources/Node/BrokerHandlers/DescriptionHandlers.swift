@@ -159,7 +159,7 @@ enum DescriptionHandlers {
                 broker.core.replicas.role(of: partition) == .follower ? broker.core.logs[partition] : nil
             let log = if let own { own } else { try broker.core.leader(of: partition).log }
             // A transaction whose marker is damaged would seem to hang, and an operator might abort it.
-            if log.hasDoubtfulProducers {
+            if log.repairs.hasDoubtfulProducers {
                 throw .log(partition, .awaitsRepair(reason: "batches are missing"))
             }
             return DescribedProducers(

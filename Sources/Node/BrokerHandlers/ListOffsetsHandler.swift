@@ -181,7 +181,7 @@ enum ListOffsetsHandler {
         do throws(LogError) {
             var records: [UnreadRecords] = []
             for offset in question.committed {
-                records.append(try log.unreadRecords(from: offset, access: access))
+                records.append(try log.search.unreadRecords(from: offset, access: access))
             }
             return UnreadRecordsField.make(records)
         } catch {
@@ -243,10 +243,10 @@ enum ListOffsetsHandler {
             guard let tier = log.configuration.remoteTier else { return Answer() }
             return answer(at: max(tier.endOffset, log.logStartOffset), log)
         case Special.largestTimestamp:
-            return answer(try log.offsetOfMaximumTimestamp(limit: question.limit, access: access), log)
+            return answer(try log.search.offsetOfMaximumTimestamp(limit: question.limit, access: access), log)
         default:
             return answer(
-                try log.offset(
+                try log.search.offset(
                     forTimestamp: Timestamp(question.timestamp), limit: question.limit, access: access), log)
         }
     }
@@ -279,10 +279,10 @@ extension FollowerReport {
 extension RetentionReport {
     init(_ leader: LeaderReplica, _ manifest: RemoteManifest?, _ access: DiskAccess) throws(ReplicaError) {
         do throws(LogError) {
-            try leader.log.requireTimestamps(access)
-            var (byteCount, next) = (leader.log.byteCount, try leader.log.nextDeletion())
+            try leader.log.search.requireTimestamps(access)
+            var (byteCount, next) = (leader.log.byteCount, try leader.log.retention.nextDeletion())
             if let manifest, let oldest = manifest.first {
-                byteCount = manifest.byteCount + leader.log.tail(access).byteCount
+                byteCount = manifest.byteCount + leader.log.tiering.tail(access).byteCount
                 next = NextDeletion(
                     oldest.startOffset..<oldest.endOffset, byteCount: oldest.byteCount,
                     newestMilliseconds: oldest.newestMilliseconds,

@@ -117,16 +117,10 @@ enum LogDirectoryHandlers {
             let opened = context.core.logs.store.directories.first(where: { $0.directory.path == path }),
             opened.directory.failure == nil
         else { return refuse(path, "it is offline", context) }
-        let space: VolumeSpace
-        do {
-            // Some file systems need the disk to answer this.
-            let known = opened.directory.activity.pace == .normal ? nil : opened.directory.space
-            if let known { space = known } else { space = try opened.directory.fileSystem.space(at: path) }
-        } catch {
-            return refuse(path, "\(error)", context)
-        }
+        // The last measurement, because some file systems need the disk to answer this. -1 means unknown.
+        let space = opened.directory.space
         var answer = DirectoryAnswer(
-            logDir: path, totalBytes: space.total, usableBytes: space.available,
+            logDir: path, totalBytes: space?.total ?? -1, usableBytes: space?.available ?? -1,
             isCordoned: context.core.logs.cordonedPaths.contains(path))
         answer.troubleCode = opened.directory.trouble?.rawValue
         if let use = opened.directory.scheduler.use, context.version >= firstVersionWithTags {
@@ -173,13 +167,16 @@ enum LogDirectoryHandlers {
             .sorted {
                 ($0.partition.topic, $0.partition.partition) < ($1.partition.topic, $1.partition.partition)
             }
-        context.broker.gather(wishes, partition: { $0.partition }, lost: ErrorCode.replicaNotAvailable) {
+        context.broker.gather(wishes, partition: { $0.partition }, lost: Outcome(.replicaNotAvailable, { true })) {
             broker, wish in
-            move(wish, broker)
-        } done: { errors in
-            whenDurable(wishes, errors, context) { answer(wishes, $0, context) }
+            Outcome(move(wish, broker), broker.core.logs.awaitAnnouncement(of: wish.partition))
+        } done: { outcomes in
+            whenDurable(wishes, outcomes, context) { answer(wishes, $0, context) }
         }
     }
+
+    /// `isAnnounced` waits for the disk; see `LogManager.awaitAnnouncement`.
+    private typealias Outcome = (error: ErrorCode, isAnnounced: @Sendable () -> Bool)
 
     /// A replica that the broker does not have yet will be created in the requested directory, so that a
     /// reassignment copies it only once. The response is an error all the same, as in Kafka.
@@ -195,14 +192,16 @@ enum LogDirectoryHandlers {
     /// Syncs the log directories that replicas are to move to, on another thread: the response promises that
     /// the moves take place.
     private static func whenDurable(
-        _ wishes: [Wish], _ errors: [ErrorCode], _ context: RequestContext,
+        _ wishes: [Wish], _ outcomes: [Outcome], _ context: RequestContext,
         _ then: @escaping ([ErrorCode]) -> Void
     ) {
+        let errors = outcomes.map(\.error)
         let accepted = Set(zip(wishes, errors).filter { $0.1 == .none }.map(\.0.path))
         let targets = context.core.logs.store.directories.map(\.directory)
             .filter { accepted.contains($0.path) }
         if targets.isEmpty { return then(errors) }
         let sync = { @Sendable in
+            let errors = outcomes.map { $0.error != .none || $0.isAnnounced() ? $0.error : .kafkaStorageError }
             let failed = targets.filter { directory in
                 do throws(IOError) {
                     try directory.fileSystem.syncDirectory(directory.path)

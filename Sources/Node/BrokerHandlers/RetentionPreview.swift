@@ -43,7 +43,7 @@ final class RetentionPreview: Sendable {
 
         let log = leader.log
         let retained = Self.firstRetained(
-            log.tail(access), CommittedLog(leader.partition, core.metadata)?.manifest,
+            log.tiering.tail(access), CommittedLog(leader.partition, core.metadata)?.manifest,
             RetentionLimits(milliseconds: new.milliseconds, byteCount: new.byteCount),
             now: Timestamp(core.clock.clusterTime().latest))
         let start = max(retained, new.isTiered ? log.earliestOffset : log.logStartOffset)

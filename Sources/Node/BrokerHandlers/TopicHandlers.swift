@@ -54,7 +54,7 @@ enum TopicHandlers {
         let spent = Int64((lane.now - context.arrival) / 1_000_000)
         let timer = lane.schedule(afterMilliseconds: max(min(timeout / 2, longestPace) - spent, 0), finish)
         context.broker.siblings.start { broker, followed in
-            broker.roles.queue.whenEmpty(followed)
+            broker.roles.queue.whenEmpty { broker.logLane.afterCreations(followed) }
         } then: {
             lane.perform {
                 lane.cancel(timer)

@@ -99,7 +99,7 @@ package final class ConsumerLagReader: LaneService, @unchecked Sendable {
     ) throws(ReplicaError) -> UnreadRecords? {
         let log = try lane.core.leader(of: position.partition).log
         do throws(LogError) {
-            return try log.unreadRecords(from: position.committed, known: known, access: access)
+            return try log.search.unreadRecords(from: position.committed, known: known, access: access)
         } catch {
             throw .log(position.partition, error)
         }

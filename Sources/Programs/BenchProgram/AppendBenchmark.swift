@@ -133,13 +133,13 @@ final class AppendBenchmark: Benchmark {
         var waiting = 0
         repeat {
             for line in lines { try line.appendAll(&left) }
-            lane.flush()
+            lane.turn(.requestsHandled)
             waiting = 0
             for line in lines {
                 if let reason = line.lostReason { throw BenchmarkError.lostAppends(reason) }
                 waiting += line.waitingCount
             }
-            if waiting > 0 { lane.poll(waitNanoseconds: nil) }
+            if waiting > 0 { lane.turn(.completions(waitNanoseconds: nil)) }
         } while left > 0 || waiting > 0
     }
 
@@ -173,8 +173,8 @@ final class AppendBenchmark: Benchmark {
             try log.roll()
             // While the sync of the rolled segment goes on its file is in use, and would be removed instead.
             try log.syncNow()
-            try log.deleteOldSegments()
-            try log.removeDeletedFiles(all: true)
+            try log.retention.deleteOldSegments()
+            try log.retention.removeDeletedFiles(all: true)
             // The active segment is new and empty; this one stands over a recycled file.
             try log.truncateFullyAndStart(at: log.logEndOffset)
             try log.assignLeaderEpoch(AppendLine.leaderEpoch)

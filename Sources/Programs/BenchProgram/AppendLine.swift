@@ -105,6 +105,7 @@ final class CountingQueue: AppendQueue {
 
     var name: String { queue.name }
     var pendingCount: Int { queue.pendingCount }
+    var threadUse: DiskThreadUse { queue.threadUse }
 
     func write(
         _ slices: [BufferSlice], to file: any File, at position: Int64, thenSync: Bool,
@@ -123,6 +124,13 @@ final class CountingQueue: AppendQueue {
     func sync(directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
     {
         queue.sync(directory: directory, token, handler)
+    }
+
+    func perform(
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        queue.perform(job, onDevice: device, token, handler)
     }
 
     func submit() { queue.submit() }

@@ -62,8 +62,8 @@ struct EndureCommand {
                 _ = try log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(0), durably: true)
                 appendedByteCount += batch.byteCount
             }
-            lane.flush()
-            lane.poll(waitNanoseconds: nil)
+            lane.turn(.requestsHandled)
+            lane.turn(.completions(waitNanoseconds: nil))
             log.advanceHighWatermark(to: log.syncedEndOffset)
             if log.syncedEndOffset > reported {
                 reported = log.syncedEndOffset

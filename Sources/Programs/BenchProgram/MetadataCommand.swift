@@ -64,8 +64,8 @@ struct MetadataCommand {
         }
 
         func settle() {
-            manager.lane.flush()
-            while manager.lane.queue.pendingCount > 0 { manager.lane.poll(waitNanoseconds: nil) }
+            manager.lane.turn(.requestsHandled)
+            while manager.lane.queue.pendingCount > 0 { manager.lane.turn(.completions(waitNanoseconds: nil)) }
         }
 
         func stop() {

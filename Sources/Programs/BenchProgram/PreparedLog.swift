@@ -46,7 +46,7 @@ final class PreparedLog {
             if let batchesPerSegment, batches > 0, batches % batchesPerSegment == 0 { try log.roll() }
             var left: UInt64 = 1
             try line.appendAll(&left)
-            lane.flush()
+            lane.turn(.requestsHandled)
             batches += 1
             if let reason = line.lostReason { throw BenchmarkError.lostAppends(reason) }
         }

@@ -163,7 +163,7 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
         guard let current = cases[partition], let log = core.logs[partition], log.directory.failure == nil,
             !log.isLeavingLane
         else { return close(partition) }
-        guard let offset = log.firstSuspectOffset else { return repair(log, current) }
+        guard let offset = log.repairs.firstSuspectOffset else { return repair(log, current) }
         check(log, at: offset, .repairs(in: log.directory.path), pace: { _ in 0 }) { [self] result in
             switch result {
             case .success(nil):
@@ -199,7 +199,7 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
 
     private func repair(_ log: PartitionLog, _ current: Case) {
         let (partition, askedCount) = (log.partition, current.giveUps.count)
-        guard !log.damagedParts.isEmpty || log.repairObstacle != nil else { return close(partition) }
+        guard !log.repairs.damagedParts.isEmpty || log.repairs.repairObstacle != nil else { return close(partition) }
         invariant(current.stage == .running, "\(partition) is repaired outside of its turn")
         let loss: RepairAttempt.PermittedLoss =
             askedCount == 0 ? .nothing : current.giveUps.contains(where: \.isForced) ? .unreachable : .certain
@@ -243,7 +243,7 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
         defer { startDueCases() }
         guard let current = cases[partition] else { return }
         let log = core.logs[partition].flatMap { $0.directory.failure == nil ? $0 : nil }
-        if let log, log.firstSuspectOffset != nil || !log.damagedParts.isEmpty {
+        if let log, log.repairs.firstSuspectOffset != nil || !log.repairs.damagedParts.isEmpty {
             current.stage = .resting
             let pause = current.giveUps.isEmpty ? current.backoff.next(&random) : Self.busyMilliseconds
             current.timer = core.lane.schedule(afterMilliseconds: pause) { [self] in
@@ -261,12 +261,12 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
 
     private func publish(_ partition: TopicPartition) {
         let mayEnd = cases[partition].map { $0.failureCount < Self.quietFailureLimit } ?? false
-        let waits = mayEnd && core.logs[partition]?.lacksRecords == true
+        let waits = mayEnd && core.logs[partition]?.repairs.lacksRecords == true
         broker.logsBeingFilled.withLock { if waits { $0.insert(partition) } else { $0.remove(partition) } }
         var damage: [IntegrityStatus.Damage]?
         if let current = cases[partition], let log = core.logs[partition] {
-            let obstacle = current.failureCount < Self.quietFailureLimit ? nil : log.repairObstacle
-            damage = log.damagedParts.map {
+            let obstacle = current.failureCount < Self.quietFailureLimit ? nil : log.repairs.repairObstacle
+            damage = log.repairs.damagedParts.map {
                 .init(
                     partition: partition, offsets: $0.offsets, path: $0.path, reason: $0.reason,
                     obstacle: obstacle)
@@ -283,14 +283,14 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
         // The report is enough for a controller of this release. That of 0.4.0 needs a successor.
         if let image = core.image(of: partition) { broker.roles.reporter.note(partition, image) }
         guard let current = cases[partition], !current.isHandingOver,
-            let log = try? core.leader(of: partition).log, log.lacksRecords
+            let log = try? core.leader(of: partition).log, log.repairs.lacksRecords
         else { return }
         current.isHandingOver = true
-        OtherCopies(of: partition, broker).survey(at: log.firstDamagedOffset ?? log.logStartOffset) {
+        OtherCopies(of: partition, broker).survey(at: log.repairs.firstDamagedOffset ?? log.logStartOffset) {
             [self] survey in
             current.isHandingOver = false
             guard !hasEnded, let successor = survey.intact?.id, let leader = try? core.leader(of: partition),
-                leader.log.lacksRecords, let image = core.image(of: partition)
+                leader.log.repairs.lacksRecords, let image = core.image(of: partition)
             else { return }
             let change = AlterPartition.Change(
                 topicID: leader.topicID, partition: partition.partition, image, successor: successor)

@@ -56,17 +56,17 @@ enum ReadReplicaHandler {
         guard let log = core.logs[partition], log.topicID == request.topicID, log.directory.failure == nil
         else { return ReadReplicaResponse(errorCode: .replicaNotAvailable) }
         var response = ReadReplicaResponse(
-            isDamaged: log.lacksRecords, compactedEndOffset: log.compactedEndOffset,
-            purgeMark: core.brokerEpoch << 24 &+ Int64(log.purgeCount))
+            isDamaged: log.repairs.lacksRecords, compactedEndOffset: log.repairs.compactedEndOffset,
+            purgeMark: core.brokerEpoch << 24 &+ Int64(log.compaction.purgeCount))
         guard request.maxBytes > 0 else { return response }
-        if let range = log.damagedRanges.first(where: { $0.contains(request.offset) }) {
+        if let range = log.repairs.damagedRanges.first(where: { $0.contains(request.offset) }) {
             (response.errorCode, response.resumeOffset) = (.corruptMessage, range.upperBound)
         } else if request.offset < log.logStartOffset {
             (response.errorCode, response.resumeOffset) = (.offsetOutOfRange, log.logStartOffset)
         } else if request.offset >= log.writtenEndOffset {
             response.errorCode = .offsetOutOfRange
         } else {
-            log.deferPurging(forMilliseconds: purgePauseMilliseconds)
+            log.repairs.deferPurging(forMilliseconds: purgePauseMilliseconds)
             do throws(LogError) {
                 let found = try log.read(
                     from: request.offset, maximumByteCount: Int(request.maxBytes),

@@ -86,8 +86,8 @@ final class RepairAttempt {
     func start() {
         // A cancelled compaction still removes its files, whose names the rewrite uses.
         if core.cleaner?.isBusy(with: log.partition) == true { return wait(for: "compaction", then: start) }
-        guard log.lacksRecords, log.configuration.cleanupPolicy.contains(.compact) else { return advance() }
-        let offset = log.firstDamagedOffset ?? log.logStartOffset
+        guard log.repairs.lacksRecords, log.configuration.cleanupPolicy.contains(.compact) else { return advance() }
+        let offset = log.repairs.firstDamagedOffset ?? log.logStartOffset
         copies.survey(at: offset) { [self] in chooseSource($0, forDamageAt: offset) }
     }
 
@@ -98,11 +98,11 @@ final class RepairAttempt {
         guard let (id, state) = survey.lagging.popLast() else {
             // Ranges from replicas that have compacted differently are the last resort.
             takesPurgedRanges = survey.isComplete || permittedLoss == .unreachable
-            if takesPurgedRanges || offset >= log.compactedEndOffset { return advance() }
+            if takesPurgedRanges || offset >= log.repairs.compactedEndOffset { return advance() }
             outcome.hasUnreachableCopy = true
             return finish("no intact in-sync replica of the compacted log answers")
         }
-        let end = max(state.compactedEndOffset, log.compactedEndOffset)
+        let end = max(state.compactedEndOffset, log.repairs.compactedEndOffset)
         copies.read(.replica(id), from: end - 1) { [self] reply in
             switch reply {
             case .batches: return copyCompactedPart(from: id, state)
@@ -163,7 +163,7 @@ final class RepairAttempt {
             Result { try work(rest) }
         } then: { [self] result in
             guard case .failure(let error) = result else { return then() }
-            if let error = error as? LogError { log.suspect(error) }
+            if let error = error as? LogError { log.repairs.suspect(error) }
             abandon(rewrite, "\(error)")
         }
     }

@@ -252,12 +252,22 @@ final class LaneMirror {
             guard partitions[partition.name] === partition else { return }
             do throws(LogError) {
                 if partition.stage == stage, mayChange(partition) { try work() }
-                setAside(partition)
+                // The partition stays busy until the truncation is durable.
+                partition.isBusy = true
+                guard partition.leader.isLeading else { return resume(partition) }
+                log.whenSettled { [self] in resume(partition) }
+            } catch .awaitsFileWork {
+                truncate(partition, work)
             } catch {
                 setAside(partition, because: "\(error)")
             }
         }
-        log.afterLeavingJournal { if partition.leader.isLeading { log.afterFileWork(step) } else { step() } }
+        log.whenSettled { if partition.leader.isLeading { log.fileWork.after(step) } else { step() } }
+    }
+
+    private func resume(_ partition: MirroredPartition) {
+        partition.isBusy = false
+        if partitions[partition.name] === partition { setAside(partition) }
     }
 
     func followLogStart(_ start: Offset, of partition: MirroredPartition) {

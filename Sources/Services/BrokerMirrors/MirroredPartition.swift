@@ -123,7 +123,7 @@ final class MirroredPartition {
             lasting = "a quota of the source holds the mirror's fetches back"
         }
         // A promotion waits for the state `copying`.
-        if leader.log.lacksRecords {
+        if leader.log.repairs.lacksRecords {
             (state, lasting) = (.retrying, "the copy has damaged records; see dmq cluster scrub --status")
         }
         if isPaused || !stage.follows { state = .idle }

@@ -53,7 +53,7 @@ struct QueueLog {
         case .age(let milliseconds):
             let now = core.clock.clusterTime().earliest
             let time = Timestamp(max(0, now.subtractingSaturated(milliseconds)))
-            let local = try log.offset(forTimestamp: time, limit: limit, access: access)
+            let local = try log.search.offset(forTimestamp: time, limit: limit, access: access)
             return (local?.offset.rawValue ?? endOffset, RemoteSearch(for: time, below: log, core))
         }
     }

@@ -21,6 +21,23 @@ struct SegmentRepair {
 
     /// - Parameter then: called in a later turn of the lane, with whether the object is intact now.
     func run(then: @escaping (Bool) -> Void) {
+        // A follower has not rolled with its leader.
+        guard let log = matchingLog, log.tiering.closedEndOffset < segment.endOffset else {
+            return openSources(then: then)
+        }
+        do { try log.rollUnlessBusy { openSources(then: then) } } catch { openSources(then: then) }
+    }
+
+    /// The local log, if it has the object's records.
+    private var matchingLog: PartitionLog? {
+        guard let log = core.logs[partition], segment.endOffset <= log.lastStableOffset,
+            log.logStartOffset <= max(segment.startOffset, log.earliestOffset),
+            log.leaderEpoch(at: segment.endOffset - 1) ?? LeaderEpoch.none == segment.lastEpoch
+        else { return nil }
+        return log
+    }
+
+    private func openSources(then: @escaping (Bool) -> Void) {
         let open = { (access: DiskAccess) throws(ReplicaError) -> [ClosedSegment] in
             do throws(LogError) { return try sources(access) } catch { throw .log(partition, error) }
         }
@@ -33,15 +50,10 @@ struct SegmentRepair {
     /// The local segments with the object's records, whose bounds differ between replicas. None if the log
     /// lacks some of the records, or has others.
     private func sources(_ access: DiskAccess) throws(LogError) -> [ClosedSegment] {
-        guard let log = core.logs[partition], segment.endOffset <= log.lastStableOffset,
-            log.logStartOffset <= max(segment.startOffset, log.earliestOffset),
-            log.leaderEpoch(at: segment.endOffset - 1) ?? LeaderEpoch.none == segment.lastEpoch
-        else { return [] }
+        guard let log = matchingLog else { return [] }
         var (found, next) = ([ClosedSegment](), segment.startOffset)
         while next < segment.endOffset {
-            // A follower has not rolled with its leader.
-            if try log.closedSegment(at: next, access) == nil { try log.rollUnlessBusy() }
-            guard let source = try log.closedSegment(at: next, access) else { return [] }
+            guard let source = try log.tiering.closedSegment(at: next, access) else { return [] }
             found.append(source)
             next = source.offsets.upperBound
         }

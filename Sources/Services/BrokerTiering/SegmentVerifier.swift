@@ -138,7 +138,7 @@ final class SegmentVerifier {
             limits != log.configuration.retention
         else { return [] }
         let end = manifest.evictableEnd(
-            from: start, tailByteCount: log.tail(core.coldReads.access).byteCount, limits,
+            from: start, tailByteCount: log.tiering.tail(core.coldReads.access).byteCount, limits,
             now: Timestamp(core.lane.timeSource.wallClockMilliseconds()))
         let next = manifest[manifest.index(containing: start)...].prefix(SegmentCheck.fewCount)
         return Array(next.prefix { $0.endOffset <= end })

@@ -126,7 +126,7 @@ final class TieredLeader {
         policy.retention = service.hasOutdatedSettings ? RetentionLimits() : log.configuration.retention
         policy.expiryTime = Timestamp(core.clock.clusterTime().forExpiry)
         let steps = machine.takeSteps(
-            CommittedLog(partition, core.metadata)?.manifest, log.tail(core.coldReads.access), policy,
+            CommittedLog(partition, core.metadata)?.manifest, log.tiering.tail(core.coldReads.access), policy,
             now: Timestamp(core.lane.timeSource.wallClockMilliseconds()),
             milliseconds: core.monotonicTime.wholeMilliseconds)
         for step in steps { begin(step, log) }
@@ -160,8 +160,7 @@ final class TieredLeader {
         case .upload(let start): openSegment(at: start, step, keys)
         case .roll:
             do throws(LogError) {
-                try log.rollUnlessBusy()
-                finish(step, .success(.done))
+                try log.rollUnlessBusy { [self] in finish(step, .success(.done)) }
             } catch {
                 finish(step, .failure(ObjectStoreError(.unreadableSource, "\(error)")))
             }
@@ -170,7 +169,7 @@ final class TieredLeader {
 
     private func openSegment(at start: Offset, _ step: Step, _ keys: PartitionKeys) {
         let open = { [self] (access: DiskAccess) throws(ReplicaError) -> ClosedSegment? in
-            do throws(LogError) { return try log?.closedSegment(at: start, access) } catch {
+            do throws(LogError) { return try log?.tiering.closedSegment(at: start, access) } catch {
                 throw .log(partition, error)
             }
         }

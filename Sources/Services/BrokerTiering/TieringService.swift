@@ -204,7 +204,7 @@ package final class TieringService: LaneService, TimerHandler, @unchecked Sendab
     /// An upload or a repair of the bucket could not read the local records from `offset` on. That is no
     /// failure of the store, and the caller tries again later.
     func reportLocalDamage(in partition: TopicPartition, from offset: Offset, reason: String) {
-        core.logs[partition]?.suspectSegment(at: offset)
+        core.logs[partition]?.repairs.suspectSegment(at: offset)
         core.logger.log(
             .error, "local segment not readable for its upload",
             [LogField("partition", partition), LogField("offset", offset), LogField("reason", reason)])

@@ -45,8 +45,8 @@ public enum LogError: Error, Sendable {
     case closed(path: String)
     /// A read with `DiskAccess.memoryOnly` needs the disk. Repeat it after the `DiskRead`.
     case notInMemory(DiskRead)
-    /// A follower's append has started file work that must end first. Nothing was appended; the follower
-    /// repeats the append after `PartitionLog.afterFileWork`.
+    /// Work on the log's files has to end first. Nothing was changed; repeat the call after
+    /// `PartitionLog.whenSettled`.
     case awaitsFileWork(path: String)
     /// The operation has met damage that a repair may remove, so it can be retried (KAFKA_STORAGE_ERROR).
     case awaitsRepair(reason: String)

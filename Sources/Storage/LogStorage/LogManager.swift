@@ -6,7 +6,7 @@ internal import SystemIO
 /// and runs their periodic maintenance.
 ///
 /// Only that thread may use it. All lanes share the log directories and checkpoint files through `LogStore`.
-public final class LogManager: RecoveryPointKeeper {
+public final class LogManager {
     public let store: LogStore
     public let lane: LogLane
     private(set) var logs = PartitionTable<PartitionLog>()
@@ -23,10 +23,11 @@ public final class LogManager: RecoveryPointKeeper {
     var moves: [TopicPartition: LogMove] = [:]
     /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
     /// target. The next startup finds it and restarts the move.
-    var announcedMoves: [TopicPartition: (path: String, directory: LogDirectory)] = [:]
+    var announcedMoves: [TopicPartition: (path: String, directory: LogDirectory, job: OnceJob)] = [:]
     /// Does the file work of the lane's logs.
     public let fileWorker = FileWorker()
     let deletions: LogDeletions
+    private(set) lazy var creations = LogCreations(self)
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
@@ -37,6 +38,9 @@ public final class LogManager: RecoveryPointKeeper {
     public private(set) var wantsCheckpoint = false
     /// Is called with each log that needs a check or a repair. Set it before the first log is added.
     public var onSuspicion: ((TopicPartition) -> Void)?
+    /// Is called when `create` has to be repeated for a partition: its folder is recovered, or its new log
+    /// has got no files and is closed.
+    public var onLogChanged: ((TopicPartition) -> Void)?
     /// Up to this many logs are closed with syncs of their own. A `SharedSync` also waits for the files of
     /// other programs.
     var ownSyncLimit = 100
@@ -50,6 +54,7 @@ public final class LogManager: RecoveryPointKeeper {
 
     deinit {
         fileWorker.dropJobs()
+        lane.watchers.removeAll()
         for journal in lane.journals { journal.watchers.removeAll() }
     }
 
@@ -75,19 +80,20 @@ public final class LogManager: RecoveryPointKeeper {
     @discardableResult
     public func adopt(_ recovered: RecoveredPartition) throws(LogError) -> PartitionLog {
         let log = PartitionLog(recovered, lane: lane)
+        log.checkpointed.files = checkpoints(of: log)
         if let highWatermark = checkpoints(of: log)?[log.partition].highWatermark {
             log.advanceHighWatermark(to: highWatermark)
         }
         if let firstDirtyOffset = checkpoints(of: log)?[log.partition].firstDirtyOffset {
-            log.restoreFirstDirtyOffset(firstDirtyOffset)
+            log.compaction.restoreFirstDirtyOffset(firstDirtyOffset)
         }
         if let end = recovered.contents.olderEndOffset {
-            log.recoveryPointKeeper = self
             // After a failure the missing end stays as damage, and the rest of the log is served.
             try? OlderLogState.accept(log, endOffset: end)
         }
         if !log.damage.isEmpty { try checkpointDamage(of: log) }
         register(log)
+        store.opened(log.directory)?.noteOpened(log.partition)
         return log
     }
 
@@ -95,46 +101,44 @@ public final class LogManager: RecoveryPointKeeper {
     /// The journal is gone, so another crash would cut the log there, with all records appended since.
     private func checkpointDamage(of log: PartitionLog) throws(LogError) {
         // Doubt is stored at once too, because the next start would trust the rebuilt indexes.
-        guard log.checkpointedRecoveryPoint < log.logEndOffset || log.hasDoubtfulProducers else { return }
+        guard log.checkpoints.recoveryPoint < log.logEndOffset || log.repairs.hasDoubtfulProducers else { return }
         do throws(LogError) {
-            let point = try log.prepareCheckpoint()
+            let point = try log.checkpoints.prepare()
             note(point, of: log)
             try checkpoints(of: log)?.write()
-            try log.noteCheckpointed(point)
+            try log.checkpoints.noteWritten(point)
         } catch {
             // A full disk takes no appends either, and the next checkpoint tries again.
             guard case .noSpace = error else { throw error }
         }
     }
 
-    /// Creates a partition's log in the online log directory that `DirectoryPlanner` chooses. The new files
-    /// are not synced until the first append (see PendingLogCreation.swift).
+    /// Creates a partition's log in the online log directory that `DirectoryPlanner` chooses, without waiting
+    /// for the disk; see `LogCreations`. The files are not synced until the first append.
     ///
-    /// If the partition already has a directory with the same topic ID, that directory is reused. A failed
-    /// creation or a failed open at startup can leave one.
+    /// If the partition already has a folder with the same topic ID, that folder is reused.
+    /// - Throws: `awaitsFileWork` while such a folder is recovered. `onLogChanged` follows.
     public func create(
         _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration,
         isPreferredLeader: Bool = false
     ) throws(LogError) -> PartitionLog {
         invariant(logs[partition] == nil, "\(partition) has a log already")
-        try deletions.finish(partition)
-        let present = store.directory(holding: partition)
-        defer { if logs[partition] == nil { updatePlanner { $0.remove(partition) } } }
-        guard let opened = present ?? directory(forNew: partition, topicID, isLeader: isPreferredLeader)
-        else {
-            throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
+        return try creations.create(partition, topicID: topicID, settings) {
+            directory(forNew: partition, topicID, isLeader: isPreferredLeader)
         }
-        let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
-        let found = FoundLog(partition: partition, path: path, opened: opened)
-        try awaitRevocation(of: partition, in: opened.directory)
-        return try opened.directory.writing {
-            let metadata = try present.map { _ in try store.takeUp(found, for: topicID) } ?? nil
-            // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
-            if metadata == nil { try opened.checkpoints.removeDurably([partition]) }
-            var recovered = try store.recoverLog(found, settings, lane.scanContext)
-            try recovered.identify(metadata, orWrite: topicID)
-            return try adopt(recovered)
-        }
+    }
+
+    /// Calls `onLogChanged` at the end of the turn.
+    public func noteLogChanged(_ partition: TopicPartition) {
+        lane.watch(until: { true }) { [weak self] in self?.onLogChanged?(partition) }
+    }
+
+    /// Closes a new log that has got no files.
+    func forget(_ log: PartitionLog) {
+        cancelMove(of: log.partition)
+        unregister(log.partition)
+        updatePlanner { $0.remove(log.partition) }
+        log.abandon()
     }
 
     private func directory(forNew partition: TopicPartition, _ id: TopicID?, isLeader: Bool)
@@ -147,7 +151,7 @@ public final class LogManager: RecoveryPointKeeper {
             let open = online.filter { !cordonedPaths.contains($0.directory.path) }
             if !open.isEmpty { online = open }
         }
-        // The lane creates the files itself, and would wait for a disk that hangs.
+        // The first appends would wait for a disk that hangs.
         let answering = online.filter { !$0.directory.activity.isHangingNow }
         if !answering.isEmpty { online = answering }
         let paths = online.map(\.directory.path)
@@ -175,29 +179,29 @@ public final class LogManager: RecoveryPointKeeper {
 
     func register(_ log: PartitionLog) {
         unregister(log.partition)
-        log.recoveryPointKeeper = self
+        log.checkpointed.files = checkpoints(of: log)
         log.joinJournal()
-        log.fileWork.worker = fileWorker
+        log.fileWorkState.worker = fileWorker
         logs[log.partition] = log
-        log.manager = self
+        log.fileWorkState.manager = self
         classify(log)
         updatePlanner { $0.noteLog(log.partition, of: log.topicID, in: log.directory.path) }
         guard let onSuspicion, log.partition.isRepairable else { return }
         log.place.onSuspicion = { [partition = log.partition] in onSuspicion(partition) }
-        if log.firstSuspectOffset != nil || !log.damagedParts.isEmpty { onSuspicion(log.partition) }
+        if !log.repairs.isWholeOnDisk { onSuspicion(log.partition) }
     }
 
     func unregister(_ partition: TopicPartition) {
         guard let log = logs.removeValue(forKey: partition) else { return }
         log.place.onSuspicion = nil
-        log.manager = nil
+        log.fileWorkState.manager = nil
         compactedLogs[partition] = nil
         flushedLogs[partition] = nil
     }
 
     func classify(_ log: PartitionLog) {
         // The cleaner has to end the round of a log that has stopped using compaction.
-        let isCompacted = log.configuration.cleanupPolicy.contains(.compact) || log.isBeingCleaned
+        let isCompacted = log.configuration.cleanupPolicy.contains(.compact) || log.compaction.isRunning
         compactedLogs[log.partition] = isCompacted ? log : nil
         flushedLogs[log.partition] = log.configuration.flushMilliseconds < Int64.max ? log : nil
     }
@@ -216,11 +220,6 @@ public final class LogManager: RecoveryPointKeeper {
         cancelMove(of: partition)
         unregister(partition)
         updatePlanner { $0.remove(partition) }
-        do { if keepsDeletedLogs { try log.writeTail() } } catch {
-            logger.log(
-                .error, "stray may lack its last records",
-                [LogField("partition", partition), LogField("reason", error)])
-        }
         deletions.add(log, id: id, keepsFiles: keepsDeletedLogs)
         logger.log(
             .info, keepsDeletedLogs ? "log kept as a stray" : "log deleted",
@@ -239,23 +238,17 @@ public final class LogManager: RecoveryPointKeeper {
     public func giveBackSpace(_ slicer: Slicer = .atOnce) {
         for journal in lane.journals where journal.directory.isShortOfSpace { journal.shared.giveBackSpace() }
         visitLogs(slicer) { log in
-            let segment = log.segments.active
+            let active = log.writer.active
             guard log.directory.isShortOfSpace,
-                segment.allocatedByteCount - segment.byteCount > LogSegment.pageByteCount, !segment.isSealed,
-                !log.hasFileWork, log.cutTarget == nil, (try? log.checkUsable()) != nil
+                active.allocatedByteCount - active.segment.byteCount > SegmentFill.pageByteCount,
+                !log.fileWork.hasJobs, !log.writer.owesSteps, !log.isLeavingLane,
+                (try? log.checkUsable()) != nil
             else { return 1 }
-            do { try segment.trim() } catch { _ = log.directory.writeFailed(error) }
+            // The step reports its failure to the log directory.
+            try? log.writer.enqueue(TrimStep())
             return Slicer.fileCost
         } then: {
         }
-    }
-
-    public func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) throws(LogError) {
-        try checkpoints(of: log)?.lowerRecoveryPoint(of: log.partition, to: offset)
-    }
-
-    public func writeLogStart(of log: PartitionLog, at offset: Offset) throws(LogError) {
-        try checkpoints(of: log)?.writeLogStart(of: log.partition, at: offset)
     }
 
     /// Does `LogStore.noteRegistration` as file work, and calls `then` when all directories are done.
@@ -305,7 +298,7 @@ public final class LogManager: RecoveryPointKeeper {
             offsets.logStartOffset = logStartOffset
             offsets.highWatermark = log.highWatermark
             offsets.firstDirtyOffset =
-                log.configuration.cleanupPolicy.contains(.compact) ? log.firstDirtyOffset : nil
+                log.configuration.cleanupPolicy.contains(.compact) ? log.compaction.firstDirtyOffset : nil
         }
     }
 
@@ -320,10 +313,10 @@ public final class LogManager: RecoveryPointKeeper {
     /// - Returns: the number of deleted segments, as `deleteOldSegments` does.
     public func maintain(_ partitions: ArraySlice<TopicPartition>) -> Int {
         let chosen = partitions.compactMap { logs[$0] }
-        for log in chosen where log.directory.failure == nil { log.releaseUnusedFiles() }
+        for log in chosen where log.directory.failure == nil { log.files.releaseUnused() }
         let deleted = deleteOldSegments(of: chosen)
         for log in chosen where log.directory.failure == nil {
-            dueRemovals += log.takeDeletedFiles()
+            dueRemovals += log.retention.takeDeletedFiles()
             log.removeExpiredProducers()
         }
         return deleted
@@ -342,7 +335,7 @@ public final class LogManager: RecoveryPointKeeper {
         let step = { [self] () -> Int? in
             guard let partition = segmentDeadlines.takeDue(now)?.element else { return nil }
             guard let log = logs[partition], log.directory.failure == nil else { return 1 }
-            dueRemovals += log.takeDeletedFiles()
+            dueRemovals += log.retention.takeDeletedFiles()
             return Slicer.fileCost
         }
         slicer.run(step, then: then)
@@ -418,10 +411,10 @@ public final class LogManager: RecoveryPointKeeper {
         var points: [(log: PartitionLog, point: RecoveryPoint)] = []
         for log in own {
             attempt(LogField("partition", log.partition)) {
-                let isNew = log.pendingCreation != nil
+                let isNew = log.state == .new
                 let point = try log.close(leaving: shared)
                 if !isNew { points.append((log, point)) }
-                try log.removeDeletedFiles(all: true)
+                try log.retention.removeDeletedFiles(all: true)
             }
             if !log.isClosed { log.abandon() }
         }
@@ -433,15 +426,32 @@ public final class LogManager: RecoveryPointKeeper {
 
     /// Closes all logs of the lane. When every lane has, `LogStore.markCleanShutdown` may be called.
     public func close() {
+        lane.watchers.removeAll()
+        // A move may be renaming its copy. The others are abandoned, and the next startup restarts them.
+        for move in Array(moves.values) { move.future.fileWork.finish() }
+        for move in exchange(&moves, with: [:]).values { move.abandon()?.perform() }
         // Ends all file work too.
         deletions.close()
-        // Abandon unfinished moves; the next startup restarts them.
-        for move in moves.values { move.future.abandon() }
-        moves.removeAll()
         for opened in store.directories { closeLogs(in: opened) }
         closeJournals()
         logs.removeAll()
         compactedLogs.removeAll()
         flushedLogs.removeAll()
+        lane.watchers.removeAll()
+    }
+
+    /// Leaves the journals after the lane's logs are closed. A journal that is still needed stays.
+    private func closeJournals() {
+        for journal in lane.journals { journal.watchers.removeAll() }
+        for journal in lane.journals {
+            let isSynced = logs.values.allSatisfy {
+                $0.directory !== journal.directory || $0.writer.durability.journaled?.isSegmentSynced != false
+            }
+            do {
+                try journal.close(isSynced: isSynced)
+            } catch {
+                store.opened(journal.directory)?.noteUnclean()
+            }
+        }
     }
 }

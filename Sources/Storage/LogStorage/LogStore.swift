@@ -90,6 +90,8 @@ public final class OpenedDirectory: Sendable {
     public let wasEmpty: Bool
     private let lock: Locked<(any DirectoryLock)?>
     private let isUnclean = Locked(false)
+    /// The partitions whose folders are no open logs; nil until the directory was listed.
+    private let unopened = Locked<Set<TopicPartition>?>(nil)
     private let journaledEnds: Locked<JournalReplay.DurableEnds>
 
     init(
@@ -111,6 +113,14 @@ public final class OpenedDirectory: Sendable {
 
     /// Records that a log was not opened or closed cleanly, so that the next startup recovers all logs here.
     func noteUnclean() { isUnclean.withLock { $0 = true } }
+
+    func noteListed(_ partitions: [TopicPartition]) { unopened.withLock { $0 = Set(partitions) } }
+    func noteUnopened(_ partition: TopicPartition) { unopened.withLock { _ = $0?.insert(partition) } }
+    func noteOpened(_ partition: TopicPartition) { unopened.withLock { _ = $0?.remove(partition) } }
+
+    func mayHaveUnopenedFolder(of partition: TopicPartition) -> Bool {
+        unopened.withLock { $0?.contains(partition) ?? true }
+    }
 
     /// How far the journal has shown a log to be durable. Given out once: a later log of that name is
     /// another.

@@ -1,21 +1,6 @@
 internal import Base
 public import RecordFormat
-internal import SystemIO
-
-/// Updates the checkpoint files of a log directory when a truncation would make them wrong.
-public protocol RecoveryPointKeeper: AnyObject {
-    /// On return no checkpoint on disk names a recovery point of `log` above `offset`.
-    func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) throws(LogError)
-    /// On return the checkpoint on disk says that `log` starts at `offset`.
-    func writeLogStart(of log: PartitionLog, at offset: Offset) throws(LogError)
-    /// Prepares a write of the log's start offset, for another thread. Nil if there is nothing to write.
-    func noteLogStart(of log: PartitionLog) -> LogStartWrite?
-}
-
-extension RecoveryPointKeeper {
-    /// Nil by default, so the offset becomes durable with the keeper's next checkpoint.
-    public func noteLogStart(of log: PartitionLog) -> LogStartWrite? { nil }
-}
+public import SystemIO
 
 /// The durable, ordered log of one partition, and the main entry point of the storage engine.
 ///
@@ -25,120 +10,75 @@ extension RecoveryPointKeeper {
 ///
 /// The high watermark lies between the log start and the log end; the log's owner advances it.
 ///
-/// An append is *queued* when the call returns. It is *written*, and visible to reads, after `LogLane.flush`.
-/// It is *synced* when `syncedEndOffset` passes it; the observer is then notified.
+/// An append is *queued* when the call returns. It is *written*, and visible to reads, at the end of the
+/// lane's turn, or when the steps before it have ended. It is *synced* when `syncedEndOffset` passes it. The
+/// observer is told of both. The result of a read keeps its file open, whatever happens to the log later.
 ///
-/// Reads, truncations and deletions are allowed while appends are in flight. The result of a read
-/// (`LogSlice`) keeps its file open, whatever happens to the log afterwards.
+/// Each further duty has a type, which keeps its state here: `truncation`, `retention`, `compaction`,
+/// `checkpoints`, `repairs`, `tiering`, `fileWork` and `files`.
 public final class PartitionLog {
     public let partition: TopicPartition
     /// The ID in `partition.metadata`; nil if the log has none, or was opened without a `LogStore`.
-    public internal(set) var topicID: TopicID?
-    public private(set) var configuration: LogConfiguration
+    public let topicID: TopicID?
     public let directory: LogDirectory
+    /// The damage that recovery found in the log and left in place.
+    public let damage: [LogDamage]
+    let place: LogPlace
+    let logger: Logger
+    public private(set) var configuration: LogConfiguration
     /// A strong reference, because a weak one would cost each append two cache misses. An observer that holds
     /// the log clears it when it ends, or uses `WeakLogObserver`.
     public var observer: (any PartitionLogObserver)?
-
-    /// Lowers the log's checkpointed offsets before a truncation.
-    public weak var recoveryPointKeeper: (any RecoveryPointKeeper)?
-    /// The manager that lists the log. It hears of new settings.
-    weak var manager: LogManager?
-
     public private(set) var lane: LogLane
-    let place: LogPlace
-    let logger: Logger
+    private(set) var writer: LogWriter
+    private(set) var state: LogState
+    var bounds: LogBounds
+    var truncationState = TruncationState()
+    var fileWorkState = FileWorkState()
     var segments: SegmentList
     var producers: ProducerStates
     var leaderEpochs: LeaderEpochCache
-    /// Writes and syncs the log's appends.
-    var commit: GroupCommit
-    var snapshots: ProducerSnapshots
-    /// Files of deleted segments that wait for `file.delete.delay.ms` before they are removed.
-    var deletedFiles = DeletedFiles()
-    /// The log's jobs on other threads; see PartitionLog+FileWork.swift.
-    var fileWork = FileWorkState()
-    /// The damage that recovery found in the log and left in place.
-    public let damage: [LogDamage]
     var integrity = LogIntegrity()
-    var startDoubts = StartDoubts()
-    private(set) var isClosed = false
-    /// Set while the log is new and its files are not yet synced. They are synced before the log's first
-    /// change.
-    var pendingCreation: PendingLogCreation?
-    /// Whether the log's files are unchanged since a clean shutdown.
-    var isUntouched: Bool
-    var truncations = Truncations()
-    /// The monotonic time of the oldest append that still waits for the sync that `flush.ms` requires. Nil if
-    /// there is none or `flush.ms` is not set.
-    private var unsyncedSinceMilliseconds: UInt64?
-    /// Caches the file positions where recent reads ended, so that sequential reads need no index lookup.
-    var readPositions = ReadPositions()
-
+    var snapshots: ProducerSnapshots
     var checkpointed: CheckpointedOffsets
-    /// The log's compaction state: the first dirty offset and the running round.
-    var cleaning = CleaningState()
-    /// Set while the log is copied to another log directory. It is not compacted meanwhile.
-    var copyInProgress: CopyInProgress?
-    /// Set while the log prepares for another lane. No checkpoint, retention or compaction begins meanwhile.
-    public internal(set) var isLeavingLane = false
-    /// The offset below which compaction may have removed expired tombstones or transaction markers; see
-    /// CleaningState.swift.
-    public internal(set) var purgedEndOffset: Offset
-    /// The number of times since the log was opened that compaction has removed expired tombstones or
-    /// transaction markers from a segment.
-    public internal(set) var purgeCount = 0
-
-    /// The first offset that `read` may be asked for.
-    public internal(set) var logStartOffset: Offset { didSet { updateEarliestOffset() } }
-    /// The log start offset that clients are told. With tiered storage it may be below `logStartOffset`.
-    public internal(set) var earliestOffset: Offset
-    /// Whether the configuration has a `remoteTier`.
-    public internal(set) var isTiered = false
-    /// The offset up to which all in-sync replicas have the log; moved by `advanceHighWatermark`.
-    public internal(set) var highWatermark: Offset
+    var cleaning: CleaningState
+    var retentionState: RetentionState
 
     /// Opens a recovered log for use on `lane`, the thread that will own it.
     public init(_ recovered: RecoveredPartition, lane: LogLane) {
         let contents = recovered.contents
-        partition = recovered.opening.partition
-        topicID = contents.topicID
-        configuration = recovered.opening.configuration
+        (partition, topicID, damage) = (recovered.opening.partition, contents.topicID, contents.damage)
+        (configuration, place, directory) = (recovered.opening.configuration, recovered.place, recovered.directory)
         self.lane = lane
-        place = recovered.place
-        directory = place.directory
-        logger = place.directory.logger.named("log")
-        segments = contents.segments
-        for segment in contents.segments.all { segment.distrustOffsets() }
-        producers = contents.producers
-        leaderEpochs = contents.leaderEpochs
+        logger = directory.logger.named("log")
+        state = contents.pendingCreation != nil ? .new : contents.isUntouched ? .untouched : .changed
+        bounds = LogBounds(startingAt: contents.logStartOffset, configuration)
+        (segments, producers, leaderEpochs) = (contents.segments, contents.producers, contents.leaderEpochs)
         snapshots = ProducerSnapshots(newestOffset: contents.snapshotOffset)
-        damage = contents.damage
-        deletedFiles = contents.deletedFiles
-        integrity.leftovers = contents.leftovers
-        startDoubts.lateStart = contents.startsLate ? contents.logStartOffset : nil
-        pendingCreation = contents.pendingCreation
-        purgedEndOffset = contents.purgedEndOffset
-        isUntouched = contents.isUntouched
-        logStartOffset = contents.logStartOffset
-        earliestOffset = contents.logStartOffset
-        highWatermark = contents.logStartOffset
         checkpointed = CheckpointedOffsets(
             recoveryPoint: contents.checkpointedRecoveryPoint,
             logStartOffset: contents.checkpointedLogStartOffset)
-        commit = GroupCommit(
-            segment: contents.segments.active, endOffset: contents.logEndOffset,
-            syncedEndOffset: contents.recoveryPoint, queue: lane.queue, disk: lane.disk(of: directory))
-        commit.log = self
-        commit.disk.files.add(self)
-        checkOffsets()
-        followRemoteTier()
+        cleaning = CleaningState(purgedEndOffset: contents.purgedEndOffset)
+        retentionState = RetentionState(contents)
+        integrity.leftovers = contents.leftovers
+        fileWorkState.creation = contents.pendingCreation
+
+        let (active, disk) = (ActiveSegment(contents.segments.active), lane.disk(of: directory))
+        var fill = SegmentFill(of: active.segment, configuration)
         // Add jitter, so that logs created or opened together do not all roll at the same time.
-        segments.active.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
+        fill.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
+        let durability = LogDurability(
+            active, endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, lane.queue, disk)
+        writer = LogWriter(active, fill, durability, lane.executor(for: partition, in: directory))
+        writer.log = self
+        for segment in segments.all { segment.distrustOffsets() }
+        disk.files.add(self)
+        checkOffsets()
+        tiering.followConfiguration()
     }
 
-    /// Opens a log, with crash recovery if needed (see RecoveryTables.swift), or creates it.
-    /// PendingLogCreation.swift explains when a new log becomes durable.
+    /// Opens a log, with crash recovery if needed (see RecoveryTables.swift), or creates it. Waits for the
+    /// disk. PendingLogCreation.swift explains when a new log becomes durable.
     public static func open(
         _ opening: LogOpening, in directory: LogDirectory, lane: LogLane
     ) throws(LogError) -> PartitionLog {
@@ -147,7 +87,7 @@ public final class PartitionLog {
 
     /// Recovers a log's files: the first step of opening it. Runs on any thread, with that thread's
     /// `context`.
-    public static func recover(
+    static func recover(
         _ opening: LogOpening, in directory: LogDirectory, _ context: ScanContext
     ) throws(LogError) -> RecoveredPartition {
         var recovered = try RecoveredPartition.recoverUnsynced(opening, in: directory, context)
@@ -155,19 +95,13 @@ public final class PartitionLog {
         return recovered
     }
 
-    /// Completes this log as the copy of `source` at the end of a move. Takes over the state that is not in
-    /// the copied batches: settings, high watermark, log start offset, producers, leader epochs and
-    /// `purgedEndOffset`.
-    func takeOver(_ source: PartitionLog) throws(LogError) {
-        topicID = source.topicID
-        updateConfiguration(source.configuration)
-        advanceHighWatermark(to: source.highWatermark)
-        try advanceLogStart(to: source.logStartOffset)
-        producers = source.producers
-        leaderEpochs = source.leaderEpochs
-        try writeLeaderEpochs()
-        try setPurgedEndOffset(source.purgedEndOffset)
-        purgeCount = source.purgeCount
+    /// Continues on another lane after `LogManager.detach`.
+    func enter(_ lane: LogLane) {
+        self.lane = lane
+        writer = LogWriter(after: writer, lane.executor(for: partition, in: directory), on: lane)
+        writer.log = self
+        fileWorkState.isLeavingLane = false
+        writer.disk.files.add(self)
     }
 
     /// Replaces the log's settings; they apply to later operations.
@@ -176,35 +110,46 @@ public final class PartitionLog {
         if configuration.durability != self.configuration.durability { try? writeTail() }
         self.configuration = configuration
         producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
-        followRemoteTier()
+        tiering.followConfiguration()
         manager?.classify(self)
     }
 
-    /// Continues on another lane after `LogManager.detach`.
-    func enter(_ lane: LogLane) {
-        self.lane = lane
-        commit = GroupCommit(after: commit, queue: lane.queue, disk: lane.disk(of: directory))
-        commit.log = self
-        isLeavingLane = false
-        commit.disk.files.add(self)
-    }
+    /// The manager that lists the log.
+    var manager: LogManager? { fileWorkState.manager }
+    public var path: String { place.path }
+    var isClosed: Bool { state == .closed }
+    /// Set while the log prepares for another lane. No checkpoint, retention or compaction begins meanwhile.
+    public var isLeavingLane: Bool { fileWorkState.isLeavingLane }
 
+    // MARK: Offsets
+
+    /// The first offset that `read` may be asked for.
+    public var logStartOffset: Offset { bounds.logStartOffset }
+    /// The log start offset that clients are told. With tiered storage it may be below `logStartOffset`.
+    public var earliestOffset: Offset { bounds.earliestOffset }
+    /// Whether the configuration has a `remoteTier`.
+    public var isTiered: Bool { bounds.isTiered }
+    /// The offset up to which all in-sync replicas have the log; moved by `advanceHighWatermark`.
+    public var highWatermark: Offset { bounds.highWatermark }
     /// The offset that the next record will get (LEO).
-    public var logEndOffset: Offset { commit.queuedEndOffset }
+    public var logEndOffset: Offset { writer.queuedEndOffset }
     /// The end offset of the written records, which are visible to reads.
-    public var writtenEndOffset: Offset { commit.writtenEndOffset }
+    public var writtenEndOffset: Offset { writer.writtenEndOffset }
     /// The end offset of the records that are on stable storage.
-    public var syncedEndOffset: Offset { commit.syncedEndOffset }
+    public var syncedEndOffset: Offset { writer.durability.syncedEndOffset }
     /// The first offset that `read_committed` readers may not see yet (LSO).
     public var lastStableOffset: Offset {
         guard let unstable = producers.firstUnstableOffset else { return highWatermark }
         return max(min(unstable, highWatermark), logStartOffset)
     }
     public var segmentCount: Int { segments.count }
-    /// Bytes of record batches in all segments.
-    public var byteCount: Int64 { segments.byteCount }
-    public var latestLeaderEpoch: LeaderEpoch? { leaderEpochs.latest?.epoch }
-    public var path: String { place.path }
+    /// Bytes of record batches in all segments, with those that are queued.
+    public var byteCount: Int64 { segments.byteCount + Int64(writer.queuedByteCount) }
+
+    /// Whether all records are in a file or the journal, so that the end of the process would lose none.
+    public var isInFiles: Bool {
+        writtenEndOffset == logEndOffset && (syncedEndOffset == logEndOffset || !writer.durability.hasTail)
+    }
 
     /// The offset at which a segment's written batches should end.
     func endOffset(ofSegment index: Int) -> Offset {
@@ -224,182 +169,158 @@ public final class PartitionLog {
 
     /// Advances the high watermark to `offset`, but not beyond `writtenEndOffset`.
     public func advanceHighWatermark(to offset: Offset) {
-        let target = min(offset, commit.writtenEndOffset)
+        let target = min(offset, writtenEndOffset)
         guard target > highWatermark else { return }
-        highWatermark = target
+        bounds.highWatermark = target
         producers.onHighWatermarkUpdated(target)
     }
 
-    /// Call before any change to the log. Throws if the log is closed or offline, makes a new log durable,
-    /// and finishes a truncation that a full disk has interrupted.
-    /// - Parameter isAppend: a new log is synced in the background, and the append waits for that.
-    func checkChangeable(isAppend: Bool = false) throws(LogError) {
-        if fileWork.holdsChanges { finishFileWork() }
-        try checkOpen()
-        isUntouched = false
-        if pendingCreation != nil { try settle(inBackground: isAppend) }
-        if truncations.isUnfinished { try finishInterrupted() }
-    }
-
-    /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
-    /// - Parameter inBackground: a log with a topic ID does not wait, but holds its appends back until then.
-    private func settle(inBackground: Bool) throws(LogError) {
-        guard let pendingCreation else { return }
-        if inBackground { try admitAppend() }
-        try directory.writing {
-            let syncs = try pendingCreation.prepareSyncs(of: segments.active, in: place)
-            if inBackground, pendingCreation.topicID != nil, commit.disk.mayHoldFiles {
-                commit.sync(syncs, for: .creation)
-            } else {
-                try syncs.perform()
-            }
+    /// Advances the log start offset. Earlier records become unreadable at once, and retention later deletes
+    /// their segments. Durable with the next checkpoint of log start offsets.
+    public func advanceLogStart(to offset: Offset) throws(LogError) {
+        try checkUsable()
+        guard offset <= highWatermark else {
+            throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: highWatermark)
         }
-        self.pendingCreation = nil
+        guard offset > logStartOffset else { return }
+        if fileWorkState.isHandingOver { throw .awaitsFileWork(path: path) }
+        bounds.start(at: offset, configuration)
+        producers.truncateHead(to: offset)
     }
 
+    // MARK: Before a change
+
+    /// Throws if the log is closed or offline.
+    @inline(__always)
     func checkUsable() throws(LogError) {
-        try checkOpen()
-        if startTarget != nil { throw .noSpace(path: directory.path) }
-    }
-
-    private func checkOpen() throws(LogError) {
-        if isClosed { throw .closed(path: place.path) }
+        if state == .closed { throw fileWorkState.creationFailure ?? .closed(path: path) }
         try directory.checkOnline()
     }
 
-    // MARK: Writing and syncing appends
-
-    /// Writes the appends since the last flush. Called by the lane.
-    /// - Returns: whether a sync was held back; see `GroupCommit.flush`.
-    func flush(holdsSync: Bool) -> Bool { commit.flush(holdsSync: holdsSync) }
-
-    /// Requests a sync of all appends so far. The lane's next `flush` starts it, and the observer is notified
-    /// when it completes.
-    public func requestSync() { commit.requestSync() }
-
-    /// Called after each append; requests a sync if `flush.messages` or `flush.ms` requires one.
-    func noteUnsynced() {
-        if commit.queuedEndOffset - commit.syncedEndOffset >= configuration.flushRecordCount {
-            commit.requestSync()
-        }
-        guard configuration.flushMilliseconds < Int64.max else { return }
-        if configuration.flushMilliseconds <= 0 { commit.requestSync() }
-        if unsyncedSinceMilliseconds == nil { unsyncedSinceMilliseconds = lane.monotonicMilliseconds }
+    /// Throws while the disk does not answer and the lane has other disks to serve.
+    @inline(__always)
+    func checkDiskAnswers() throws(LogError) {
+        if writer.executor.shedsLoad { throw .diskHangs(path: directory.path) }
     }
+
+    /// Call before any change to the log. Has a new log saved, and begins owed steps again.
+    /// - Parameter isAppend: no caller waits for the syncs of a new log, which so can run side by side.
+    @inline(__always)
+    func checkChangeable(isAppend: Bool = false) throws(LogError) {
+        try checkUsable()
+        if fileWorkState.isHandingOver { throw .awaitsFileWork(path: path) }
+        if state != .changed { try beginChange(isAppend: isAppend) }
+        if writer.state != .ready { try writer.retry() }
+        if truncationState.awaitsReplay { throw .awaitsFileWork(path: path) }
+    }
+
+    private func beginChange(isAppend: Bool) throws(LogError) {
+        let isNew = state == .new
+        if isNew, isAppend { try files.admitAppend() }
+        handle(.changeBegan)
+        if isNew { try writer.enqueue(SavingStep(queuesSyncs: isAppend)) }
+    }
+
+    func handle(_ event: LogState.Event) { state = state.next(after: event) ?? state }
+
+    // MARK: Rolling and syncing
+
+    /// Queues a roll, unless the last segment is empty. Later appends go to the new segment.
+    func beginRoll(now: Timestamp) throws(LogError) {
+        try checkDiskAnswers()
+        try checkChangeable()
+        guard writer.fill.contents.byteCount > 0 else { return }
+        guard writer.rollCount < RollStep.maximumCount else { throw .diskHangs(path: directory.path) }
+        var next = SegmentFill(baseOffset: logEndOffset, createdMilliseconds: now.rawValue, configuration)
+        next.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
+        try writer.enqueue(RollStep(of: self, now: now), beginning: next)
+    }
+
+    /// Begins a roll, so that the active segment can be uploaded or compacted, unless the disk is busy.
+    /// - Parameter then: is called when no roll is left, whatever has become of it.
+    public func rollUnlessBusy(then: @escaping () -> Void = {}) throws(LogError) {
+        if directory.activity.pace == .normal, !isLeavingLane, !fileWork.hasJobs { try beginRoll(now: lane.now) }
+        when({ [self] in writer.rollCount == 0 }, then: then)
+    }
+
+    /// Requests a sync of all appends so far. The end of the lane's turn starts it, and the observer is
+    /// notified when it completes.
+    public func requestSync() { writer.durability.requestSync(through: logEndOffset) }
 
     /// Requests a sync if, at the given monotonic time, an unsynced append will be older than `flush.ms`.
     func flushOverdue(by milliseconds: UInt64) {
-        guard let since = unsyncedSinceMilliseconds else { return }
-        guard commit.syncedEndOffset < commit.queuedEndOffset else {
-            unsyncedSinceMilliseconds = nil
-            return
-        }
-        guard milliseconds - min(since, milliseconds) >= UInt64(max(0, configuration.flushMilliseconds))
+        let durability = writer.durability
+        guard let since = durability.unsyncedSinceMilliseconds,
+            syncedEndOffset == logEndOffset
+                || milliseconds.subtractingSaturated(since) >= UInt64(max(0, configuration.flushMilliseconds))
         else { return }
-        unsyncedSinceMilliseconds = nil
-        commit.requestSync()
+        durability.unsyncedSinceMilliseconds = nil
+        requestSync()
     }
 
-    /// Blocks until all appends made before this call are durable. Throws if an append was lost, as on a
-    /// full disk. Appends that the observer makes during this call may remain unsynced.
-    public func syncNow() throws(LogError) {
-        try checkChangeable()
-        let lossesBefore = commit.failureCount
-        try drainAndSync()
-        guard commit.failureCount == lossesBefore else { throw interruption }
+    /// Has the active segment's file get the tail. `isInFiles` tells when it has.
+    public func writeTail() throws(LogError) {
+        try directory.checkOnline()
+        try writer.writeTail()
     }
 
-    /// Blocks until all appends that remain in the log are durable. Throws if a failed write has lost appends
-    /// and the log could not yet be truncated to remove them.
-    func drainAndSync() throws(LogError) {
-        try directory.writing {
-            commit.requestSync()
-            commit.flush()
-            try commit.drain()
-            if commit.syncedEndOffset < commit.queuedEndOffset {
-                commit.requestSync()
-                commit.flush()
-                try commit.drain()
-            }
-        }
-        if cutTarget != nil { throw interruption }
+    /// The batches from `offset` to `writtenEndOffset`, if they are the latest write and are in the tail.
+    public func latestBatches(from offset: Offset) -> BufferSlice? {
+        writer.durability.latestBatches(from: offset)
     }
+
+    /// Lets the log's small appends use the journal of its directory. Only for logs of a `LogStore`, which
+    /// replays journals when it is opened. The metadata log stays out, so that the quorum never waits for
+    /// other partitions.
+    func joinJournal() {
+        guard let topicID, !topicID.isReserved, writer.durability.journaled == nil,
+            let journal = lane.journal(of: directory)
+        else { return }
+        writer.durability.join(JournaledLog(journal, partition, topicID))
+    }
+
+    // MARK: What the writer reports
 
     /// `writtenEndOffset` or `syncedEndOffset` has grown.
-    func commitAdvanced() { observer?.logAdvanced(self) }
+    @inline(__always)
+    func noteAdvanced() { observer?.logAdvanced(self) }
 
-    /// A write or sync has failed. Appends from `writtenEndOffset` on are lost.
-    func commitFailed(_ error: IOError) {
-        let reason = noteInterruption(by: error)
-        let lostFrom = commit.writtenEndOffset
+    /// The files of the new log are durable.
+    func noteSaved() {
+        guard state == .saving else { return }
+        handle(.saved)
+        fileWorkState.creation = nil
+        writer.release()
+    }
+
+    /// The appends from `writtenEndOffset` on are lost, or the disk has failed.
+    /// - Parameter step: the one that has failed.
+    func loseAppends(because error: LogError, in step: (any LogStep)?) {
+        let lostFrom = writtenEndOffset
         logger.log(
             .error, "appends lost",
             [
                 LogField("partition", partition), LogField("fromOffset", lostFrom), LogField("reason", error),
             ])
-        if directory.failure == nil, startTarget == nil {
-            // The write was only refused, as by a full disk: truncate the unwritten appends and go on.
-            truncations.reason = .neverAcknowledged
-            try? cutBack(to: lostFrom)
-        }
-        observer?.logLostAppends(self, from: lostFrom, because: reason)
+        if writer.state != .failed { truncation.discardLostAppends(producers: (step as? RollStep)?.producers) }
+        observer?.logLostAppends(self, from: lostFrom, because: error)
     }
 
-    // MARK: Closing
-
-    /// Ends the use of the log: everything appended is made durable, files are trimmed and closed. A log
-    /// closed in this way opens without recovery.
-    public func close() throws(LogError) -> RecoveryPoint { try close(leaving: nil) }
-
-    /// Whether `close` has files to write.
-    var needsClosing: Bool { pendingCreation == nil && (!isUntouched || leaderEpochs.isDirty) }
-
-    /// - Parameter shared: takes over all syncs but that of the records.
-    func close(leaving shared: SharedSync?) throws(LogError) -> RecoveryPoint {
-        cancelCleaning()
-        finishFileWork()
-        if !needsClosing {
-            try checkUsable()
-            endUse()
-            return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
-        }
-        try checkChangeable()
-        try drainAndSync()
-        if leaderEpochs.isDirty, shared == nil { try writeLeaderEpochs() }
-        try directory.writing {
-            if leaderEpochs.isDirty {
-                try shared?.replace(
-                    LogLayout.path(path, LogLayout.leaderEpochCheckpoint), with: leaderEpochs.encoded())
-            }
-            let active = segments.active
-            let names = shared == nil ? try place.openDirectory() : nil
-            try active.trim()
-            if shared == nil || !commit.isSegmentSynced { try active.file().sync(.full) }
-            commit.noteSynced()
-            try active.sealIndexes(deferring: shared.map { _ in FileSyncs() })
-            try writeProducerSnapshot(at: logEndOffset, sync: shared == nil)
-            try names?.sync()
-        }
-        endUse()
-        return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
-    }
+    // MARK: The end
 
     /// Closes the log without writing anything, because its directory has failed or is about to be deleted.
-    /// Pending appends are dropped without notifying the observer.
+    /// Queued appends are dropped without notifying the observer.
     public func abandon() {
-        cancelCleaning()
-        endUse()
-    }
-
-    private func endUse() {
-        isClosed = true
-        commit.abandon()
+        cleaning.cancelRound()
+        truncationState.dropPlan()
+        handle(.closed)
+        writer.close()
         lane.forget(self)
-        for segment in segments.all { segment.releaseFiles() }
+        for segment in segments.all { segment.files.release() }
     }
 
     deinit {
-        commit.abandon()
-        commit.disk.files.remove(self)
+        writer.close()
+        writer.disk.files.remove(self)
     }
 }

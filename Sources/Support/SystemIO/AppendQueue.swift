@@ -1,7 +1,5 @@
 // The asynchronous half of the disk: writes and syncs that many logs of one lane share.
 
-internal import Base
-
 /// What a completion says about a request.
 public enum AppendEvent: Sendable {
     /// The bytes are in the file (page cache).
@@ -20,6 +18,16 @@ public struct CompletionToken: RawRepresentable, Hashable, Sendable {
 public protocol AppendCompletionHandler: AnyObject {
     /// - Parameter failure: nil when it worked. After a failure no further event of that request comes.
     func appendQueue(completed event: AppendEvent, _ token: CompletionToken, failure: IOError?)
+}
+
+/// Which calls of the file system the owner of an `AppendQueue` leaves to threads of the disk.
+public enum DiskThreadUse: Sendable, CaseIterable {
+    /// The owner serves nothing but its logs, and makes all calls itself.
+    case none
+    /// The owner serves one disk. It makes only buffered writes into allocated blocks.
+    case exceptForWrites
+    /// The owner serves several disks. A write to one that hangs would stop the others too.
+    case forAllCalls
 }
 
 /// Writes and syncs handed to the kernel in batches, completed later. Owned by one thread (a lane).
@@ -57,12 +65,12 @@ public protocol AppendQueue: AnyObject {
     func sync(
         directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
 
-    /// Whether the owner serves several disks, and so should `perform` its writes instead of making them.
-    var offloadsWrites: Bool { get }
+    var threadUse: DiskThreadUse { get }
 
-    /// Queues a job for a thread of the disk with `file`. Event `written`. Only if `offloadsWrites`.
+    /// Queues a job for a thread of a disk. Event `written`. Not if `threadUse` is `none`.
+    /// - Parameter device: see `FileSystem.device(at:)`.
     func perform(
-        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
         _ handler: any AppendCompletionHandler)
 
     /// Hands everything queued to the kernel; does not wait.
@@ -78,13 +86,4 @@ public protocol AppendQueue: AnyObject {
 extension AppendQueue {
     public var completionDescriptor: Int32? { nil }
     public var hasDeliverableEvents: Bool { pendingCount > 0 }
-    public var offloadsWrites: Bool { false }
-
-    /// Traps: the queue has no threads for jobs.
-    public func perform(
-        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
-        _ handler: any AppendCompletionHandler
-    ) {
-        invariantFailed("the append queue \(name) offloads no writes")
-    }
 }

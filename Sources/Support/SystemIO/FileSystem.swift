@@ -238,6 +238,9 @@ public protocol FileSystem: AnyObject, Sendable {
     /// Returns a function that reads the counters of the disk with `path`, and never waits for that disk.
     func diskCounters(at path: String) -> @Sendable () -> DiskCounters
 
+    /// The number of the device with `path`, or with the nearest directory above it that exists.
+    func device(at path: String) -> UInt64
+
     /// Takes the exclusive lock file at `path` (created when absent); throws `busy` while another process
     /// holds it.
     func lock(_ path: String) throws(IOError) -> any DirectoryLock
@@ -258,6 +261,9 @@ extension FileSystem {
 
     /// Does nothing: a file system that frees blocks at once.
     public func releaseFreedSpace(at path: String) {}
+
+    /// Zero: a file system without a device.
+    public func device(at path: String) -> UInt64 { 0 }
 
     /// Counts nothing: a file system without a device.
     public func diskCounters(at path: String) -> @Sendable () -> DiskCounters { { DiskCounters() } }

@@ -159,9 +159,20 @@ public final class PosixFileSystem: FileSystem {
 
     private static let btrfsMagic = 0x9123_683E
 
-    public func diskCounters(at path: String) -> @Sendable () -> DiskCounters {
+    public func device(at path: String) -> UInt64 {
+        var parts = (path.hasPrefix("/") ? path : "./" + path).split(
+            separator: "/", omittingEmptySubsequences: false)
         var status = stat()
-        let device = SystemCall.once({ stat(path, &status) }) == nil ? UInt64(status.st_dev) : 0
+        while !parts.isEmpty {
+            let candidate = parts.joined(separator: "/") + "/"
+            if SystemCall.once({ stat(candidate, &status) }) == nil { return UInt64(status.st_dev) }
+            parts.removeLast()
+        }
+        return 0
+    }
+
+    public func diskCounters(at path: String) -> @Sendable () -> DiskCounters {
+        let device = device(at: path)
         return { [disturbed] in
             // The real device goes on working for other processes, unlike the one that is imitated.
             if disturbed?.disturbance != nil { return DiskCounters() }

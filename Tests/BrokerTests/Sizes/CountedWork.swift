@@ -9,6 +9,7 @@ import Testing
 @testable import Broker
 @testable import BrokerCoordinators
 @testable import BrokerCore
+@testable import LogStorage
 
 /// The heap allocations of this thread, which stand for its work: unlike time, they do not depend on load.
 func countWork(_ body: () throws -> Void) rethrows -> Int {

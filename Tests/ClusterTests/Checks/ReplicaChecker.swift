@@ -191,11 +191,6 @@ final class ReplicaChecker {
             mirror.syncedEnd = log.syncedEndOffset.rawValue
             return
         }
-        if log.startTarget != nil {
-            // The log was dropped, and a full disk has no room for its new segment yet.
-            mirror = Mirror()
-            return
-        }
         let highWatermark = log.highWatermark.rawValue
         if highWatermark > log.logEndOffset.rawValue {
             fail("b\(broker.id), partition \(index): high watermark \(highWatermark) of \(log.logEndOffset)")
@@ -210,14 +205,14 @@ final class ReplicaChecker {
         mirror.leader = leader
         mirror.leaderEpoch = leader?.leaderEpoch ?? .none
         mirror.leaderHighWatermark = highWatermark
-        if log !== mirror.log || log.cutCount != mirror.cutCount {
+        if log !== mirror.log || log.truncationState.count != mirror.cutCount {
             if log === mirror.log, log.logEndOffset.rawValue < mirror.comparedEnd,
                 log.logEndOffset > log.logStartOffset
             {
                 fail("b\(broker.id), partition \(index): cut to \(log.logEndOffset), below a high watermark")
             }
             mirror.log = log
-            mirror.cutCount = log.cutCount
+            mirror.cutCount = log.truncationState.count
             mirror.content = MirroredRecords(from: log.logStartOffset)
             mirror.comparedEnd = log.logStartOffset.rawValue
         }

@@ -77,7 +77,7 @@ final class KeyWriter: SimulatedClient {
     func deleteTopic(attempts: Int = 10) {
         process.run { [self] in
             let isCompacted = simulation.servers.contains {
-                $0.node?.log(of: topic.partition)?.isBeingCleaned == true
+                $0.node?.log(of: topic.partition)?.compaction.isRunning == true
             }
             guard isCompacted else {
                 if attempts > 0 {

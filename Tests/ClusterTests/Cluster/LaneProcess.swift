@@ -1,4 +1,5 @@
 import Base
+import SimulationKit
 import SystemIO
 
 @testable import Transport
@@ -18,6 +19,9 @@ final class LaneProcess {
     var nextCompletion: () -> UInt64? = { nil }
     /// Whether the machine has lost its power in the middle of a turn.
     var hasLostPower: () -> Bool = { false }
+    /// Fails the simulation if a lane waits for the disk while `isServing`.
+    private(set) lazy var laneRule = LaneRule { [unowned self] in if survey($0) { return }; simulation.fail("process \(id): \($0)") }
+    var isServing: () -> Bool = { false }
     /// When the simulation runs its next turn without a cause from outside.
     private var alarm = UInt64.max
     private(set) var isOver = false
@@ -68,13 +72,16 @@ final class LaneProcess {
         if !isOver && !isPaused { setAlarm() }
     }
 
+    /// The same for work that stands for that of another thread, and so may wait for the disk.
+    func runOnAnotherThread(_ body: @escaping () -> Void) { run { [unowned self] in laneRule.run(onLane: false, body) } }
+
     private func runTurns() {
         var count = 0
         // What timers and the disk have begun may have brought something from the kernel by the next turn.
         var wasDue = false
         repeat {
             wasDue = nextDeadline <= simulation.clock.monotonicNanoseconds()
-            for lane in lanes where !isOver { turn(lane) }
+            for lane in lanes where !isOver { laneRule.run(onLane: isServing()) { turn(lane) } }
             turnEnded()
             if hasLostPower() { return }
             count += 1

@@ -32,7 +32,7 @@ struct PlantedLogBugTests {
                 guard node.replicas(with: partition).role(of: partition) == .leader else {
                     return
                 }
-                node.log(of: partition)?.purgedEndOffset = .zero
+                node.log(of: partition)?.cleaning.purgedEndOffset = .zero
             }
         }
     }

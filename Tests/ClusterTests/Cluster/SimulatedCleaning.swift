@@ -32,7 +32,7 @@ final class SimulatedCleaning: @unchecked Sendable {
         simulation.schedule(after: simulation.random.next() % longest) { [weak self] in
             guard let self, let process, !process.isOver else { return }
             // Within a turn, so that a process that stands still makes no step either.
-            process.run { [weak self] in self?.cleaner.runNext() }
+            process.runOnAnotherThread { [weak self] in self?.cleaner.runNext() }
         }
     }
 

@@ -25,7 +25,9 @@ final class SimulatedDiskThreads: @unchecked Sendable {
                 work()
                 guard let simulation = process?.simulation else { return }
                 nonisolated(unsafe) let then = then
-                run(after: simulation.random.next() % 1_000_000) { lane.perform { then() } }
+                simulation.schedule(after: simulation.random.next() % 1_000_000) { [self] in
+                    process?.run { lane.perform { then() } }
+                }
             }
         }
     }
@@ -54,6 +56,6 @@ final class SimulatedDiskThreads: @unchecked Sendable {
     }
 
     private func run(after nanoseconds: UInt64, _ work: @escaping () -> Void) {
-        process?.simulation.schedule(after: nanoseconds) { [self] in process?.run(work) }
+        process?.simulation.schedule(after: nanoseconds) { [self] in process?.runOnAnotherThread(work) }
     }
 }

@@ -55,8 +55,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         }
         for queue in queues { queue.begin = { [unowned server] in server.beginning(ofRequestAt: $0) } }
         // With odd seeds, two log directories stand for two file systems.
-        let offloadsWrites = paths.count > 1 && simulation.seed % 2 == 1 && simulation.bug == nil
-        for queue in queues { queue.offloadsWrites = offloadsWrites }
+        let hasSeveralDisks = paths.count > 1 && simulation.seed % 2 == 1 && simulation.bug == nil
+        for queue in queues { queue.threadUse = hasSeveralDisks ? .forAllCalls : .exceptForWrites }
         self.queues = queues
         let threads = SimulatedDiskThreads(process, server)
         // Without threads, a lane does at once what it would hand to them.
@@ -85,13 +85,22 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         for lane in assembly.lanes.all {
             // Evictions, cuts and repairs wake fetches, which only the log's own lane may do.
             lane.core.logs.fileWorker.submit = threads.forFileWork(continuingOn: lane.core.lane)
+            lane.runWithoutWorker = { [disk = server.disk] in disk.asAnotherThread($0) }
         }
         cleaning = SimulatedCleaning(
             configuration.cleaner(values), clock: clock, logger: logger, process, simulation)
         cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }
-        server.disk.beforeOperation = { [weak cleaning] operation, _ in
-            if operation == .syncDirectory { cleaning?.interruptLane() }
+        server.disk.beforeOperation = { [weak cleaning, unowned disk = server.disk] operation, _ in
+            if operation == .syncDirectory { disk.asAnotherThread { cleaning?.interruptLane() } }
         }
+        server.disk.laneRule = process.laneRule
+        process.laneRule.allowsWrites = !hasSeveralDisks
+        // The quorum cannot go on without its disk anyway.
+        process.laneRule.isExempt = { [unowned self] path in
+            path.contains("/\(InternalTopic.clusterMetadata.name)-")
+                || lanes.first.core.logs[MetadataLog.partition]?.writer.state == .running
+        }
+        process.isServing = { [unowned self] in isServing }
         listen(logger)
         process.nextCompletion = { queues.compactMap(\.nextCompletionNanoseconds).min() }
         process.hasLostPower = { [disk = server.disk] in disk.hasLostPower }
@@ -103,7 +112,9 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         nonisolated(unsafe) weak let process = process
         return ReplicaCopier(timeSource: clock) { work in
             guard let simulation = process?.simulation else { return false }
-            simulation.schedule(after: simulation.random.next() % 100_000_000) { process?.run(work) }
+            simulation.schedule(after: simulation.random.next() % 100_000_000) {
+                process?.runOnAnotherThread(work)
+            }
             return true
         }
     }
@@ -254,6 +265,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     /// Frees everything, when the disk does not serve the process any more.
     func dismantle() {
         process.turnEnded = {}
+        process.isServing = { false }
         assembly.controller.stop()
         for lane in lanes.all {
             lane.core.peers.close()

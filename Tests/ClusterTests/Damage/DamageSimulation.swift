@@ -150,11 +150,11 @@ final class DamageSimulation {
     /// The segments that end below their logs' recovery points, and the topic IDs that the inventory has.
     private func checkpointedFiles(of server: SimulatedServer) -> [String] {
         let logs = (server.node?.lanes.all ?? []).flatMap(\.core.logs.all)
-        let topicIDs = logs.filter { $0.checkpointedRecoveryPoint > .zero }.map {
+        let topicIDs = logs.filter { $0.checkpoints.recoveryPoint > .zero }.map {
             LogLayout.path($0.path, LogLayout.partitionMetadata)
         }
         let segments = logs.flatMap { log in
-            (0..<log.segmentCount - 1).filter { log.endOffset(ofSegment: $0) < log.checkpointedRecoveryPoint }
+            (0..<log.segmentCount - 1).filter { log.endOffset(ofSegment: $0) < log.checkpoints.recoveryPoint }
                 .map { log.segments[$0].filePath }
         }
         return segments + topicIDs
@@ -170,7 +170,7 @@ final class DamageSimulation {
         // Compaction merges segments.
         let offsets = simulation.isCompacted(partition) ? Offset.zero..<Offset(.max) : base..<end
         let kind = random.chance(2, in: 3) ? .log : StoredFile.Kind.ofSegments.randomElement(using: &random)
-        guard end < min(log.checkpointedRecoveryPoint, log.highWatermark),
+        guard end < min(log.checkpoints.recoveryPoint, log.highWatermark),
             hasCopy(of: offsets, index, without: server),
             let file = StoredFile.all(on: server.disk, prefix: log.path + "/")
                 .first(where: { $0.kind == kind && $0.baseOffset == base })
@@ -229,7 +229,7 @@ final class DamageSimulation {
         simulation.trace.note("b\(server.id) reports that it is whole")
         checkCopies()
         for file in StoredFile.all(on: server.disk) where file.kind == .log {
-            guard let log = file.partition.flatMap(node.log), !log.hasFileWork,
+            guard let log = file.partition.flatMap(node.log), !log.fileWork.hasJobs,
                 log.segments.all.dropLast().contains(where: { $0.baseOffset == file.baseOffset }),
                 !file.batches(on: server.disk).isWhole
             else { continue }
@@ -240,7 +240,7 @@ final class DamageSimulation {
     }
 
     private func tailHeaders(of log: PartitionLog?) -> [RecordBatchHeader] {
-        guard let tail = log?.commit.tail.contents?.bytes else { return [] }
+        guard let tail = log?.writer.durability.tailContents?.bytes else { return [] }
         return StoredFile.batches(in: [UInt8](copying: tail.bytes)).map(\.header)
     }
 

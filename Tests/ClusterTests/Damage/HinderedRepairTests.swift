@@ -19,7 +19,7 @@ struct HinderedRepairTests {
 
     private func removeFolder(_ cluster: ScriptedCluster, on id: Int32) throws {
         let (server, log) = (cluster.simulation.machine(id), try cluster.log(cluster.partitions[0], on: id))
-        for segment in log.segments.all.dropLast() { segment.releaseFiles() }
+        for segment in log.segments.all.dropLast() { segment.files.release() }
         server.disk.erase(log.path)
         server.wasEverDamaged = true
     }
@@ -82,7 +82,7 @@ struct HinderedRepairTests {
             try writer.fill(roundCount: 8)
             try loseSegments(4, cluster, side: side, rate: 500)
             cluster.simulation.run(milliseconds: 2500)
-            #expect(try cluster.log(partition, on: 2).lacksRecords)
+            #expect(try cluster.log(partition, on: 2).repairs.lacksRecords)
             try cluster.repair()
             try ScriptedReader(writer).expectWhole()
         }
@@ -100,13 +100,13 @@ struct HinderedRepairTests {
             cluster.damage(segments(cluster, on: 2)[0], on: 2, .bodyBit)
             cluster.simulation.scrub(cluster.servers)
             let (source, log) = (try cluster.log(partition, on: 1), try cluster.log(partition, on: 2))
-            #expect(log.lacksRecords && source.purgedEndOffset > .zero)
+            #expect(log.repairs.lacksRecords && source.compaction.purgedEndOffset > .zero)
             // These records count against the throttle too.
-            for _ in 0..<60 where log.lacksRecords {
+            for _ in 0..<60 where log.repairs.lacksRecords {
                 try writer.write(["a", "b", "c", "d"], deleting: "gone \(writer.endOffset)")
                 cluster.simulation.run(milliseconds: 600)
             }
-            try #require(!log.lacksRecords)
+            try #require(!log.repairs.lacksRecords)
             try ScriptedReader(writer).expectWhole()
         }
     }
@@ -155,7 +155,7 @@ struct HinderedRepairTests {
             for id: Int32 in 1...3 {
                 cluster.damage(segments(cluster, on: id)[0], on: id, .olderVersion)
                 let log = try cluster.log(partition, on: id)
-                cluster.simulation.machine(id).node?.process.run { log.suspectSegment(at: .zero) }
+                cluster.simulation.machine(id).node?.process.run { log.repairs.suspectSegment(at: .zero) }
             }
             cluster.simulation.run(milliseconds: 100)
             let response = try giveUp(.giveUp, cluster)

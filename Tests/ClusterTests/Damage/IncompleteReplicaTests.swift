@@ -61,7 +61,7 @@ struct IncompleteReplicaTests {
                 isUnmarked =
                     simulation.metadata.brokers[1]?.isActive == true
                     && simulation.metadata.completeness(of: image).isComplete(1)
-                    && server.node?.log(of: partition)?.lacksRecords != false
+                    && server.node?.log(of: partition)?.repairs.lacksRecords != false
                 return isUnmarked || image.replicas == [1]
             }
             #expect(!isUnmarked && cluster.image(partition)?.replicas == [1])

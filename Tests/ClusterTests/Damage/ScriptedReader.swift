@@ -141,7 +141,7 @@ struct ScriptedReader {
                     try writer.isCompacted(partition)
                     ? Set(newest.values) : Set(reading.entries.map(\.offset))
                 for (timestamp, offset) in writer.times.prefix(30) where served.contains(offset) {
-                    let found = try? log.offset(forTimestamp: timestamp, limit: .logEnd)?.offset
+                    let found = try? log.search.offset(forTimestamp: timestamp, limit: .logEnd)?.offset
                     if found != offset {
                         fail(partition, on: server.id, "does not find \(offset) by its time")
                     }

@@ -59,14 +59,14 @@ final class ScriptedWriter {
             if round == 1 {
                 try cluster.settle()
                 // Only the second compaction of a tombstone purges it.
-                try awaitCompaction { $0.firstDirtyOffset > .zero }
+                try awaitCompaction { $0.compaction.firstDirtyOffset > .zero }
             }
             if round % 2 == 0 { cluster.takeImages() }
         }
         for (topic, numbers) in try partitions.filter({ try !isCompacted($0) }).byTopic {
             try trim(topic, numbers)
         }
-        try awaitCompaction { $0.purgedEndOffset > .zero }
+        try awaitCompaction { $0.compaction.purgedEndOffset > .zero }
         try awaitCheckpoint()
     }
 

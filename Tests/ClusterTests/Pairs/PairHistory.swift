@@ -157,7 +157,7 @@ final class PairHistory {
         try cluster.wait("a checkpoint has all records") {
             onAllLanes { $0.maintenance?.checkpoint() }
             return cluster.partitions.flatMap(cluster.logs).allSatisfy {
-                $0.checkpointedRecoveryPoint == $0.logEndOffset
+                $0.checkpoints.recoveryPoint == $0.logEndOffset
             }
         }
     }

@@ -1,10 +1,10 @@
 import Base
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
 
 @testable import Replication
+@testable import LogStorage
 
 /// A machine: its disk outlives the processes on it.
 final class SimulatedMachine {

@@ -76,7 +76,7 @@ final class TieredCluster: @unchecked Sendable {
         let isSlow = !simulation.isCalm && simulation.random.chance(1, in: 25)
         simulation.schedule(after: planner.draw(milliseconds: isSlow ? 600 : 8)) { [self, weak process] in
             guard let process, !process.isOver else { return }
-            process.run(body)
+            process.runOnAnotherThread(body)
             guard planner.has(.kill), purpose != .reads,
                 simulation.random.chance(1, in: purpose == .uploads ? 50 : 400)
             else { return }

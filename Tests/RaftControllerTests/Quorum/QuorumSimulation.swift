@@ -1,11 +1,11 @@
 import Base
 import ClusterMetadata
-import LogStorage
 import RecordFormat
 import SimulationKit
 import Testing
 
 @testable import RaftController
+@testable import LogStorage
 
 /// Controllers of several nodes, each on a disk of its own, over a network that loses, doubles, delays and
 /// reorders messages and falls apart; nodes that lose their power, are killed and stand still; clients that

@@ -34,7 +34,7 @@ struct MetadataExpectation: Sendable {
     init(_ open: MetadataLog, upTo end: Offset, snapshot: MetadataSnapshotID?) {
         startOffset = open.log.logStartOffset
         syncedEndOffset = end
-        recoveryPoint = min(open.log.checkpointedRecoveryPoint, end)
+        recoveryPoint = min(open.log.checkpoints.recoveryPoint, end)
         epochs = open.log.knownLeaderEpochs
         isRunning = true
         self.snapshot = snapshot

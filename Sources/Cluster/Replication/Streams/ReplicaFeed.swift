@@ -203,7 +203,7 @@ public final class ReplicaFeed {
     /// - Returns: false if the stream cannot carry the records that follow.
     private func read(_ leader: LeaderReplica, into slot: Int, _ access: DiskAccess) -> Bool {
         let (log, offset) = (leader.log, slots[slot].sentEndOffset)
-        guard offset >= log.purgedEndOffset else { return false }
+        guard offset >= log.compaction.purgedEndOffset else { return false }
         if isRelayed(leader), offset < log.writtenEndOffset, relay(leader, in: slot, access) { return true }
         guard let found = read(log, from: offset, access) else { return false }
         guard let slice = found.slice else {

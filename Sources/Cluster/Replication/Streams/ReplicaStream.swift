@@ -199,7 +199,7 @@ public final class ReplicaStream {
         // A synced log reports records only when they are synced. Until then they may be in its tail alone.
         let offsets = StreamOffsets(
             logEnd: max(replica.durableEndOffset, reported.logEnd),
-            syncedEnd: replica.durableEndOffset, logStart: log.confirmedLogStartOffset)
+            syncedEnd: replica.durableEndOffset, logStart: log.checkpoints.confirmedLogStartOffset)
         if offsets == reported { return }
         invariant(
             slots[replica.streamSlot].replica === replica,

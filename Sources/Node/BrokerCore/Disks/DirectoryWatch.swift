@@ -12,6 +12,7 @@ internal import Transport
 package final class DirectoryWatch: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on the first lane only.
 
+    private unowned let broker: BrokerLane
     private let core: LaneCore
     private let controller: ControllerAccess
     private let troubles: DiskTroubleReporter
@@ -20,14 +21,16 @@ package final class DirectoryWatch: TimerHandler, @unchecked Sendable {
     /// Failed directories that were not reported to the controller yet, and when the failure was noticed, in
     /// monotonic milliseconds.
     private var unreported: [String: UInt64] = [:]
+    /// The paths of the directories whose free space a thread is measuring.
+    private var measured: Set<String> = []
 
     /// - Parameter gaveUp: called once, by the lane: the node is to be stopped.
     package init(
-        _ core: LaneCore, _ controller: ControllerAccess, threads: DiskThreads,
+        _ broker: BrokerLane, _ controller: ControllerAccess, threads: DiskThreads,
         gaveUp: @escaping @Sendable () -> Void
     ) {
+        (self.broker, core) = (broker, broker.core)
         troubles = DiskTroubleReporter(core, controller, threads: threads)
-        self.core = core
         self.controller = controller
         self.gaveUp = gaveUp
     }
@@ -44,9 +47,19 @@ package final class DirectoryWatch: TimerHandler, @unchecked Sendable {
 
     private static let intervalMilliseconds: Int64 = 1_000
 
+    /// Some file systems need the disk to report their free space, and a lack of it has files removed.
+    private func measure(_ directory: LogDirectory) {
+        guard measured.insert(directory.path).inserted else { return }
+        let before = directory.trouble
+        broker.awaitWorker(.space(of: directory.path), { directory.watch() }) { [self] in
+            measured.remove(directory.path)
+            if directory.trouble != before { troubles.update() }
+        }
+    }
+
     private func look() {
         let store = core.logs.store
-        store.watchDirectories()
+        for opened in store.directories { measure(opened.directory) }
         troubles.update()
         let failed = store.directories.filter { $0.directory.failure != nil }
         if hasGivenUp || failed.isEmpty { return }

@@ -38,6 +38,8 @@ package final class BrokerLane: @unchecked Sendable {
     package let audit: AuditLog
     /// Waits for the disk, so that the lane does not.
     package let workers: BlockingWork
+    /// Does the work for which `workers` has no thread. Simulations, which have none, note that here.
+    package var runWithoutWorker: (() -> Void) -> Void = { $0() }
     let memory: RequestMemory
     package let encoder: ResponseEncoder
     package let quotas: LaneQuotas
@@ -63,7 +65,7 @@ package final class BrokerLane: @unchecked Sendable {
     /// Called when the settings or quotas in the metadata have changed.
     package var settingsChanged: (SettingValues, ClientQuotasImage) -> Void = { _, _ in }
     private let messenger: ReplicaMessenger
-    let pacer: SyncPacer
+    private let storage: StorageTurns
     /// Its timers keep it alive.
     package weak var maintenance: LaneMaintenance?
     /// The lane has its logs and follows the metadata.
@@ -110,8 +112,7 @@ package final class BrokerLane: @unchecked Sendable {
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
         nodeRefusals = BoundedLog(core.logger)
-        pacer = SyncPacer(
-            core.lane, logLane, delayMilliseconds: core.settings[BrokerSettings.syncDelayMilliseconds])
+        storage = StorageTurns(core.lane, logLane)
         quotas = LaneQuotas(meters: shared.quotaMeters, timeSource: core.lane.timeSource)
         mover = ReplicaMover(core, copier: shared.copier)
         producerIDs = ProducerIDs(core, controller)
@@ -120,6 +121,7 @@ package final class BrokerLane: @unchecked Sendable {
         core.logs.fileWorker.submit = { [unowned self] directory, work, then in
             awaitWorker(.logFiles(of: directory.path), work) { _ in then() }
         }
+        core.logs.onLogChanged = { [unowned self] in roles.reopen($0) }
         mover.moved = { [unowned self] in roles.reportDirectory(of: $0) }
         mover.isLeavingLane = { [unowned self] in outgoing[$0]?.isCommitted == true }
         messenger.streams.siblings = { [unowned siblings] in siblings.all.map(\.messenger.streams) }
@@ -144,22 +146,24 @@ package final class BrokerLane: @unchecked Sendable {
             let value = work()
             perform { _ in then(value) }
         }
-        if !isSent { then(work()) }
+        if isSent { return }
+        var value: Value?
+        runWithoutWorker { value = work() }
+        if let value { then(value) }
     }
 
     /// Ties the log storage to the turns of the lane. Before the lane runs.
     package func attach() throws(IOError) {
         // Methods, because each use of an unowned reference is counted twice.
         core.lane.turnEnded = { [unowned self] in endTurn() }
-        core.lane.visitChanged = { [unowned self] in logLane.isQueueAway = $0 }
         try core.lane.attach(logLane.queue) { [unowned self] in takeCompletions() }
-        let poll = { @Sendable [unowned self] in _ = logLane.poll(waitNanoseconds: 0) }
+        let poll = { @Sendable [unowned self] in storage.takeCompletions() }
         logLane.wake = { [weak lane = core.lane] in _ = lane?.submit(poll) }
         core.lane.ended = { [unowned self] in close() }
     }
 
     private func endTurn() {
-        pacer.endTurn()
+        storage.endRequests()
         runWokenFetches()
         messenger.endTurn()
         if index == 0 { controller.quorumMember?.updateTimer() }
@@ -167,8 +171,7 @@ package final class BrokerLane: @unchecked Sendable {
 
     /// Writes and syncs have ended.
     private func takeCompletions() {
-        logLane.poll(waitNanoseconds: 0)
-        pacer.noteCompletions()
+        storage.takeCompletions()
         runWokenFetches()
         messenger.endTurn()
     }

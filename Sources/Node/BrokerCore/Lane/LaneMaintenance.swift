@@ -217,7 +217,7 @@ package final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         }
         if isSent { return }
         // No thread is available, or the node stops.
-        work()
+        broker.runWithoutWorker(work)
         then()
     }
 }

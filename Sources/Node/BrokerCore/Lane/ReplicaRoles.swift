@@ -276,6 +276,17 @@ package final class ReplicaRoles {
         for service in broker.services { service.roleChanged(change) }
     }
 
+    /// Gives a replica its role again, because its log has changed; see `LogManager.onLogChanged`.
+    func reopen(_ partition: TopicPartition) {
+        guard let change = core.replicas.reopen(partition) else { return }
+        applyRoleChange(change)
+        // Reports the log's directory and what it lacks, or that it is offline.
+        if change.current != .offline { applyMetadata(to: partition) }
+        if change.current == .offline, core.image(of: partition)?.plannedLeader != nil {
+            offlineLeaders.add(partition)
+        }
+    }
+
     /// Retries partitions that lack disk space or file descriptors.
     func retryReplicas() {
         for change in core.replicas.retry() { applyRoleChange(change) }

@@ -60,7 +60,6 @@ package final class RoleQueue {
 
     func end() { (kinds, waiters) = ([:], []) }
 
-    /// Creating a log can wait for the disk.
     private func isOverdue(since start: UInt64) -> Bool {
         core.lane.timeSource.monotonicNanoseconds() - start > SlicedWork.turnNanoseconds
     }

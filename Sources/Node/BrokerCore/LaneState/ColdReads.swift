@@ -172,7 +172,7 @@ package final class ColdReads: @unchecked Sendable {
     ) {
         // Looked up each time, because a log may move to another lane during a load.
         func require(_ partition: TopicPartition, _ access: DiskAccess) throws(ReplicaError) {
-            do throws(LogError) { try logs[partition]?.requireTimestamps(access) } catch {
+            do throws(LogError) { try logs[partition]?.search.requireTimestamps(access) } catch {
                 throw .log(partition, error)
             }
         }

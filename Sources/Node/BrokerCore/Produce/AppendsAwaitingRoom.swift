@@ -4,7 +4,8 @@ internal import RecordFormat
 internal import Transport
 
 /// The records of producers that wait on one lane while `LogDirectory.awaitsRoom`, in their order.
-/// `DeletedTopicWatch` limits that time.
+/// `DeletedTopicWatch` limits that time. They also wait here while a log takes no appends for a moment, at
+/// the end of a move between log directories or while its producer state is derived again.
 final class AppendsAwaitingRoom {
     /// Appends or refuses the records. Returns false if they go on waiting.
     typealias Attempt = () -> Bool
@@ -14,7 +15,7 @@ final class AppendsAwaitingRoom {
     private var attempts: [TopicPartition: ArraySlice<Attempt>] = [:]
     /// True from the first deleted topic until the node stops. Otherwise appends need not ask the directory.
     private(set) var mayWait = false
-    private var hasEnded = false
+    private(set) var hasEnded = false
 
     private static let retryMilliseconds: Int64 = 50
 

@@ -190,7 +190,6 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             if produce.options.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
                 return parts[index].setAnswer(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
-            if produce.options.isBulk { owner.pacer.noteBulkAppend() }
             try append(records, index, leader, AppendOptions(mayDelaySync: produce.options.isBulk))
         } catch {
             fail(index, error, records)
@@ -275,7 +274,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         }
     }
 
-    /// - Returns: false if the records have to wait until deleted topics have given way.
+    /// - Returns: false if the records have to wait until deleted topics have given way, or for file work.
     @inline(__always)
     private func store(
         _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendOptions: AppendOptions
@@ -287,6 +286,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             appended = try leader.append(
                 records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
         } catch {
+            if case .log(_, .awaitsFileWork) = error, !awaitingRoom.hasEnded { return false }
             guard case .log(_, .noSpace) = error, mustWait else { throw error }
             return false
         }

@@ -57,7 +57,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
             options: ProduceOptions(
                 acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
                 transactionalID: request.transactionalID ?? "",
-                isBulk: context.byteCount >= SyncPolicy.Producer.bulkByteCount
+                isBulk: context.byteCount >= BulkProducer.bulkByteCount
                     && (acks != .all || Self.hasRoomInWindow(context.connection)),
                 rack: context.callerRack().number))
         if service.relayed.isActive {

@@ -35,13 +35,15 @@ package final class ReplicaMover: @unchecked Sendable {
     /// Of one piece: what the lane writes in one turn.
     private static let pieceByteCount = 1 << 20
 
+    private static let handoverCheckMilliseconds: Int64 = 500
+
     init(_ core: LaneCore, copier: ReplicaCopier) {
         self.core = core
         self.copier = copier
     }
 
     /// Has a replica moved to the log directory at `path`; nothing is to be done where it is there already.
-    /// The move survives a restart, and a power loss once the directory at `path` is synced.
+    /// The move survives a restart, and a power loss once it is announced and the directory at `path` is synced.
     package func move(_ partition: TopicPartition, to path: String) -> ErrorCode {
         // After a restart, only the name of a copy's directory tells which partition it belongs to.
         let name = LogLayout.directoryName(partition, .future, id: (0, 0))
@@ -58,7 +60,7 @@ package final class ReplicaMover: @unchecked Sendable {
             forget(partition)
             return .none
         }
-        guard log.directory.failure == nil, !log.lacksRecords else { return .kafkaStorageError }
+        guard log.directory.failure == nil, !log.repairs.lacksRecords else { return .kafkaStorageError }
         if core.logs.cordonedPaths.contains(path) || store.isOccupied(partition, in: target.directory) {
             return .invalidReplicaAssignment
         }
@@ -121,6 +123,7 @@ package final class ReplicaMover: @unchecked Sendable {
             }
             if !isSent { abandon(move) }
         } catch {
+            if move.wait(after: error, then: { [self] in copyNext(move) }) { return }
             fail(move.partition, error)
         }
     }
@@ -131,26 +134,43 @@ package final class ReplicaMover: @unchecked Sendable {
             if !move.isSliceStale { try move.append(try result.get()) }
             copyNext(move)
         } catch {
+            if move.wait(after: error, then: { [self] in copyNext(move) }) { return }
             fail(move.partition, error)
         }
     }
 
     private func finish(_ move: LogMove) throws(LogError) {
         // The copy would not know what it lacks, and would pass for complete.
-        if move.source.lacksRecords { throw .awaitsRepair(reason: "an incomplete log is not moved") }
+        if move.source.repairs.lacksRecords { throw .awaitsRepair(reason: "an incomplete log is not moved") }
         let (high, low) = SystemRandom.identifier()
-        guard let log = try core.logs.finishMove(of: move.partition, id: (high, low)) else {
-            return copyNext(move)
+        limitHandover(of: move)
+        core.logs.finishMove(of: move.partition, id: (high, low)) { [self] result in
+            switch result {
+            case .success(nil): copyNext(move)
+            case .success(let log?):
+                core.replicas.noteMoved(to: log)
+                moved(move.partition)
+                abandon(move)
+            case .failure(let error): fail(move.partition, error)
+            }
         }
-        core.replicas.noteMoved(to: log)
-        moved(move.partition)
-        abandon(move)
+    }
+
+    /// Gives a move up whose target disk hangs while the log's producers wait for it.
+    private func limitHandover(of move: LogMove) {
+        core.lane.schedule(afterMilliseconds: Self.handoverCheckMilliseconds) { [weak self, weak move] in
+            guard let self, let move, core.logs.move(of: move.partition) === move else { return }
+            guard move.isHandingOver, move.future.directory.activity.pace == .hanging else {
+                return limitHandover(of: move)
+            }
+            fail(move.partition, .diskHangs(path: move.targetPath))
+        }
     }
 
     /// Goes on with the next.
     private func abandon(_ move: LogMove) {
         for source in sources where source.current === move { source.current = nil }
-        // The end of a move waits for the disk, and the move of a small log ends in the turn that begins it.
+        // The next one begins when the old log of this one has its new name.
         core.logs.fileWorker.later(in: move.source.directory) { [self] in beginNext() }
     }
 

@@ -77,7 +77,7 @@ package final class ReplicaReporter: @unchecked Sendable {
         let wasVerifying = exchange(&watch.isVerifying, with: unverified != nil)
         if dueShortfall(partition, image, watch) == nil { watch.answered = nil }
         watches[partition] = watch
-        if !wasVerifying { unverified?.suspectAllSegments() }
+        if !wasVerifying { unverified?.repairs.suspectAllSegments() }
         if !isAsking { report(afterMilliseconds: 0) }
     }
 
@@ -86,9 +86,9 @@ package final class ReplicaReporter: @unchecked Sendable {
     func examineRecovered(_ partition: TopicPartition, _ image: PartitionImage) {
         // Only the first recovery after the loss can see this. From then on the metadata remember it.
         if core.metadata.completeness(of: image)[core.nodeID]?.shortfall.contains(.lateStart) == true {
-            core.logs[partition]?.startsLate = true
+            core.logs[partition]?.retention.startsLate = true
         }
-        if image.replicas.count == 1 { core.logs[partition]?.startsLate = false }
+        if image.replicas.count == 1 { core.logs[partition]?.retention.startsLate = false }
         guard image.replicas.count > 1, let broker = core.metadata.brokers[core.nodeID], broker.isStarting,
             image.leader == PartitionImage.noLeader || image.electableReplicas.contains(core.nodeID)
         else { return }
@@ -118,7 +118,7 @@ package final class ReplicaReporter: @unchecked Sendable {
     }
 
     /// The partitions whose logs have `Shortfall.lateStart`.
-    var lateStarts: [TopicPartition] { watches.map(\.0).filter { core.logs[$0]?.startsLate == true } }
+    var lateStarts: [TopicPartition] { watches.map(\.0).filter { core.logs[$0]?.retention.startsLate == true } }
 
     // MARK: What is due
 
@@ -133,7 +133,7 @@ package final class ReplicaReporter: @unchecked Sendable {
 
     /// The controller has no choice to make about a partition's only replica.
     private func hasHoles(_ partition: TopicPartition, _ image: PartitionImage) -> Bool {
-        image.replicas.count > 1 && core.logs[partition]?.lacksRecords == true
+        image.replicas.count > 1 && core.logs[partition]?.repairs.lacksRecords == true
     }
 
     private func isUnverified(_ image: PartitionImage) -> Bool {
@@ -158,7 +158,7 @@ package final class ReplicaReporter: @unchecked Sendable {
     {
         var present: Shortfall = hasHoles(partition, image) ? .holes : []
         if core.replicas.reviewLateStart(of: partition) { present.insert(.lateStart) }
-        if isUnverified(image), !watch.isVerifying || core.logs[partition]?.isWholeOnDisk != true {
+        if isUnverified(image), !watch.isVerifying || core.logs[partition]?.repairs.isWholeOnDisk != true {
             present.insert(.unverified)
         }
         if watch.hasLostEnd { return present.union(.lostEnd) }

@@ -28,6 +28,8 @@ package enum BlockingResource: Hashable, Sendable {
     case watch(of: String)
     /// A log directory, for its `DiskProbe`.
     case probes(of: String)
+    /// A log directory, for measuring its free space, which must not queue behind other work.
+    case space(of: String)
     case metadataSnapshots
     /// The processor, for the balancer's plans.
     case planning

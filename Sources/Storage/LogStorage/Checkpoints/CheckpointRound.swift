@@ -8,8 +8,8 @@ internal import SystemIO
 /// - `LogManager.beginCheckpoint`, on the lane, collects each log's recovery point, unsynced indexes and
 ///   producer snapshot.
 /// - `syncLogs`, on any thread, syncs those indexes and snapshots.
-/// - `LogManager.applyRound`, on the lane, waits for the journal to retire the logs' entries, has new leader
-///   epochs written as file work, and then records the recovery points in memory. It skips logs that were
+/// - `LogManager.applyRound`, on the lane, waits for the journal to retire the logs' entries, has the
+///   snapshots renamed and new leader epochs written as file work, and then records the recovery points in memory. It skips logs that were
 ///   truncated or closed meanwhile.
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
@@ -22,7 +22,7 @@ public final class CheckpointRound: @unchecked Sendable {
 
     fileprivate var parts: [CheckpointPart] = []
     fileprivate var points = Backlog<(log: PartitionLog, cutCount: Int, point: RecoveryPoint)>()
-    /// The number of logs whose leader epochs are being written, plus one while `applyRound` runs.
+    /// The number of logs whose files are being written, plus one while `applyRound` runs.
     fileprivate var awaitedCount = 0
     /// The error of a log that could not be checkpointed; `LogManager.finish` throws it.
     fileprivate var refusal: LogError?
@@ -40,8 +40,8 @@ public final class CheckpointRound: @unchecked Sendable {
         else { return 1 }
         parts.append(part)
         usedLogs.append(log)
-        let fileCount = log.confirmOpenFiles()
-        log.fileWork.beginStep()
+        let fileCount = log.files.confirmOpenFiles()
+        log.fileWork.beginUse()
         return fileCount + (part.snapshot == nil ? 1 : 2 + log.producers.count / 16)
     }
 
@@ -50,17 +50,17 @@ public final class CheckpointRound: @unchecked Sendable {
     fileprivate func finishNext() -> Int? {
         guard let (log, cutCount, point) = points.removeFirst() else {
             guard let log = usedLogs.popLast() else { return nil }
-            log.fileWork.endStep()
+            log.fileWork.endUse()
             return 1
         }
         guard log.isUncut(since: cutCount) else { return 1 }
-        do { try log.noteCheckpointed(point) } catch { refusal = error }
+        do { try log.checkpoints.noteWritten(point) } catch { refusal = error }
         return 1
     }
 
     /// Ends the round without its remaining steps. On the lane.
     public func abandon() {
-        while let log = usedLogs.popLast() { log.fileWork.endStep() }
+        while let log = usedLogs.popLast() { log.fileWork.endUse() }
     }
 
     /// Whether `syncLogs` has anything to do.
@@ -100,24 +100,23 @@ struct CheckpointPart {
     /// Fails if the log has never held a record, its directory is offline, a truncation is unfinished, or it
     /// is leaving its lane.
     fileprivate init?(_ log: PartitionLog) {
-        guard log.directory.failure == nil, log.pendingCreation == nil, !log.fileWork.holdsChanges,
-            !log.isLeavingLane
-        else { return nil }
-        // The inventory must not list files that a crash may still lose.
-        if log.commit.isBeingCreated { return nil }
         // Finish an interrupted truncation first, if the disk has space again.
-        if log.truncations.isUnfinished, (try? log.checkChangeable()) == nil { return nil }
-        (self.log, directory, cutCount) = (log, log.directory, log.cutCount)
-        if log.isUntouched { return }
+        if log.writer.state == .stalled, !log.isLeavingLane { try? log.writer.retry() }
+        // The inventory must not list files that a crash may still lose.
+        guard log.directory.failure == nil, !log.state.isUnsaved, !log.writer.owesSteps,
+            !log.truncationState.awaitsReplay, !log.isLeavingLane
+        else { return nil }
+        (self.log, directory, cutCount) = (log, log.directory, log.truncationState.count)
+        if log.state == .untouched { return }
         log.segments.active.extendDigests()
-        let point = log.nextRecoveryPoint
-        if point == log.logEndOffset, log.producers.count > 0, log.snapshots.newestOffset != point {
-            snapshot = SnapshotDraft(
+        let point = log.checkpoints.nextRecoveryPoint
+        if point == log.logEndOffset, log.producers.count > 0 {
+            snapshot = log.snapshots.draft(
                 of: log.producers, at: point, in: log.place, suffix: LogLayout.temporarySuffix)
         }
         recoveryPoint = point
         indexes = UnsyncedIndexes(of: log.segments.active)
-        journalSequence = log.journalSequence
+        journalSequence = log.checkpoints.journalSequence
     }
 
     fileprivate var needsSync: Bool { indexes?.isEmpty == false || snapshot != nil }
@@ -138,24 +137,41 @@ struct CheckpointPart {
 
     fileprivate var isCurrent: Bool { log.isUncut(since: cutCount) }
 
-    /// Marks the indexes as synced and gives the producer snapshot its final name. Returns the offsets to
-    /// write to the checkpoint files.
+    /// Marks the indexes as synced. Returns the offsets to write to the checkpoint files.
     fileprivate func apply() throws(LogError) -> RecoveryPoint {
         if let failure { throw directory.writeFailed(failure) }
         indexes?.noteSynced()
-        if let snapshot {
-            try directory.writing { try log.snapshots.install(snapshot, in: log.place, log.segments) }
-        }
         try log.checkUsable()
-        if log.cutTarget != nil { try log.checkChangeable() }
         return RecoveryPoint(
             recoveryPoint: recoveryPoint ?? log.logEndOffset, logStartOffset: log.logStartOffset)
+    }
+
+    /// Gives the producer snapshot its final name or removes it, and writes new leader epochs, as file work.
+    /// - Parameter point: nil if the log is left out of the checkpoint.
+    fileprivate func writeFiles(for point: RecoveryPoint?, then: @escaping (LogError?) -> Void) {
+        let hasEpochs = recoveryPoint != nil && point.map { log.checkpoints.hasUnwrittenEpochs(below: $0.recoveryPoint) } == true
+        guard hasEpochs || snapshot != nil else { return then(nil) }
+        let (snapshot, epochs) = (snapshot, hasEpochs ? log.leaderEpochs : nil)
+        // A roll may have written a newer one meanwhile.
+        let installs = point != nil && log.snapshots.newestOffset ?? Offset(-1) < snapshot?.offset ?? Offset(-1)
+        let work = { @Sendable (place: LogPlace) in
+            if installs { try snapshot?.install(in: place) } else { snapshot?.discard() }
+            if let epochs { try place.write(epochs) }
+        }
+        // `then` receives the error.
+        try? log.fileWork.start("checkpoint", work) { error in
+            if error == nil, let epochs { log.leaderEpochs.noteWritten(epochs) }
+            if error == nil, installs, isCurrent, let snapshot {
+                log.snapshots.noteInstalled(at: snapshot.offset, log.segments)
+            }
+            then(error)
+        }
     }
 }
 
 extension PartitionLog {
     /// Whether the log is still open and has only been appended to since it had this `cutCount`.
-    fileprivate func isUncut(since count: Int) -> Bool { !isClosed && cutCount == count }
+    fileprivate func isUncut(since count: Int) -> Bool { !isClosed && truncationState.count == count }
 }
 
 extension LogManager {
@@ -177,7 +193,7 @@ extension LogManager {
 
     /// Records each log's recovery point in memory, for the next write of the checkpoint files. Call it after
     /// `syncLogs`.
-    /// - Parameter then: called when all are recorded. Some logs first need their leader epoch file written.
+    /// - Parameter then: called when all are recorded. Some logs first need file work.
     public func applyRound(
         _ round: CheckpointRound, _ slicer: Slicer = .atOnce, then: @escaping () -> Void = {}
     ) {
@@ -185,10 +201,10 @@ extension LogManager {
         let firstLive = lane.journals.map(\.progress.firstLiveSequence).min() ?? .max
         let unretired = round.parts.lazy.filter {
             $0.journalSequence >= firstLive && $0.directory.failure == nil
-                && !$0.log.isRetired($0.journalSequence)
+                && !$0.log.checkpoints.isRetired($0.journalSequence)
         }
         if let last = unretired.max(by: { $0.journalSequence < $1.journalSequence }) {
-            return last.log.afterRetirement(through: last.journalSequence) { [weak self] in
+            return last.log.checkpoints.afterRetirement(through: last.journalSequence) { [weak self] in
                 self?.applyRound(round, slicer, then: then)
             }
         }
@@ -200,7 +216,7 @@ extension LogManager {
         let step = { [self] () -> Int? in
             guard let part = round.parts.popLast() else { return nil }
             apply(part, in: round, noteEnded)
-            return 2 + part.log.segmentCount / 8 + (part.snapshot == nil ? 0 : Slicer.fileCost)
+            return 2 + part.log.segmentCount / 8 + (part.snapshot == nil ? 0 : 2)
         }
         slicer.run(step, then: noteEnded)
     }
@@ -211,25 +227,19 @@ extension LogManager {
             if let failure = part.failure { round.refusal = part.directory.fail(failure) }
             return
         }
-        guard part.isCurrent else {
-            part.snapshot?.discard()
-            return
+        // A log that was first changed after this checkpoint began has files that were not synced.
+        var point: RecoveryPoint?
+        if part.isCurrent, part.recoveryPoint != nil || part.log.state == .untouched {
+            do { point = try part.apply() } catch {
+                round.refusal = error
+                return
+            }
         }
-        // Skip a log that was first changed after this checkpoint began: its files were not synced.
-        if part.recoveryPoint == nil && !part.log.isUntouched { return }
-        do throws(LogError) {
-            let point = try part.apply()
-            guard part.recoveryPoint != nil, part.log.hasUnwrittenEpochs(below: point.recoveryPoint) else {
-                return record(point, of: part, in: round)
-            }
-            round.awaitedCount += 1
-            try part.log.startWritingLeaderEpochs { [weak self] error in
-                if let error { round.refusal = error }
-                if error == nil, part.isCurrent { self?.record(point, of: part, in: round) }
-                noteEnded()
-            }
-        } catch {
-            round.refusal = error
+        round.awaitedCount += 1
+        part.writeFiles(for: point) { [weak self] error in
+            if let error { round.refusal = error }
+            if error == nil, let point, part.isCurrent { self?.record(point, of: part, in: round) }
+            noteEnded()
         }
     }
 
@@ -258,10 +268,10 @@ extension LogManager {
         defer { round.abandon() }
         round.syncLogs()
         for part in round.parts where part.directory.failure == nil {
-            try part.log.awaitRetirement(through: part.journalSequence)
+            try part.log.checkpoints.awaitRetirement(through: part.journalSequence)
         }
         applyRound(round)
-        for log in logs.values { log.finishFileWork() }
+        for log in logs.values { log.fileWork.finish() }
         try round.writeFiles()
         try finish(round)
     }

@@ -8,6 +8,8 @@ public struct RecoveryPoint: Sendable, Equatable {
 
 /// What the checkpoint files say about one log, and what they are about to say.
 struct CheckpointedOffsets {
+    /// Nil for a log that is not in a `LogManager`.
+    var files: DirectoryCheckpoints?
     /// The recovery point in the checkpoint file is at least this offset. Compaction stays below it. Above
     /// the recovery point, recovery would mistake the offset gaps that compaction leaves for lost records.
     private(set) var recoveryPoint: Offset

@@ -105,11 +105,11 @@ public struct CleanedGroup: Sendable {
     /// Opens all `.cleaned` files of a compacted segment, so that it can be read while they are renamed.
     func open(in place: LogPlace) throws(IOError) -> LogSegment {
         let segment = LogSegment(
-            baseOffset: baseOffset, place: place, byteCount: byteCount, isSealed: true,
+            SegmentFiles(place, baseOffset, .sealed), byteCount: byteCount,
             createdMilliseconds: sources.map(\.createdMilliseconds).max() ?? 0)
         segment.knownLargestTimestamp = largestTimestamp
         segment.health.digests = digests
-        segment.openedFile = try place.fileSystem.open(
+        segment.files.openedFile = try place.fileSystem.open(
             place.filePath(.log, baseOffset, suffix: .cleaned), .read)
         try openIndexes(for: segment)
         return segment
@@ -124,9 +124,9 @@ public struct CleanedGroup: Sendable {
         let transactions = TransactionIndex.openSealed(
             at: path(.transactionIndex), baseOffset: base, fileSystem)
         _ = try transactions.entryCount()
-        segment.isBeingRenamed = true
-        segment.openedTransactionIndex = transactions
-        (segment.openedOffsetIndex, segment.openedTimeIndex) = (offsets, times)
+        segment.files.handle(.renameBegan)
+        segment.files.openedTransactions = transactions
+        segment.files.indexes = SegmentIndexes(offsets: offsets, times: times)
     }
 
     /// The range in `segments` of the segments that this one replaces. Nil if they have changed.

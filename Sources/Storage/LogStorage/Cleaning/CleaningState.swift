@@ -23,6 +23,24 @@ struct CleaningState {
     /// When the log last rolled for `max.compaction.lag.ms`, on the monotonic clock.
     var overdueRollMilliseconds: UInt64?
 
+    /// Set while the log is copied to another log directory. It is not compacted meanwhile.
+    var copyInProgress: CopyInProgress?
+    /// The loads from the disk that the plan of the next round has needed so far.
+    var loadCount = 0
+    var purgedEndOffset: Offset
+    var purgeCount = 0
+    /// The purged end offset in the file, for the jobs that replace that. Nil before the first of them.
+    private var stored: Locked<Offset>?
+
+    init(purgedEndOffset: Offset) { self.purgedEndOffset = purgedEndOffset }
+
+    /// Call it before `purgedEndOffset` changes.
+    mutating func storedPurgedEnd() -> Locked<Offset> {
+        let known = stored ?? Locked(purgedEndOffset)
+        stored = known
+        return known
+    }
+
     mutating func restore(_ offset: Offset) { firstDirtyOffset = offset }
 
     mutating func noteCleaned(upTo offset: Offset) { firstDirtyOffset = max(firstDirtyOffset, offset) }
@@ -32,7 +50,7 @@ struct CleaningState {
 
     mutating func beginRound() -> CleaningCancellation {
         let made = CleaningCancellation()
-        cancellation = made
+        (cancellation, loadCount) = (made, 0)
         return made
     }
 

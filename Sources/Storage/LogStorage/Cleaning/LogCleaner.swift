@@ -134,12 +134,13 @@ public final class LogCleaner: Sendable {
         guard isFree else { return false }
         let hasRolled = rollOverdue(logs)
         guard let round = planDirtiest(of: logs) else {
+            let isLoading = logs.contains { $0.cleaning.loadCount > 0 }
             let isHeld = logs.contains(where: isHeldByCheckpoint)
             state.withLock { state in
                 let isNewlyHeld = isHeld && state.heldLanes.insert(lane).inserted
                 if !isHeld { state.heldLanes.remove(lane) }
                 let backoff = max(0, state.configuration.backoffMilliseconds)
-                let pause = isNewlyHeld || hasRolled ? min(backoff, Self.checkpointMilliseconds) : backoff
+                let pause = isNewlyHeld || hasRolled || isLoading ? min(backoff, Self.checkpointMilliseconds) : backoff
                 state.nextLook[lane] = now.adding(milliseconds: pause)
             }
             return isHeld
@@ -167,7 +168,7 @@ public final class LogCleaner: Sendable {
         var count = 0
         for log in logs where count < Self.maximumRollCount {
             do throws(LogError) {
-                if try log.rollIfOverdue() { count += 1 }
+                if try log.compaction.rollIfOverdue(access(to: log)) { count += 1 }
             } catch {
                 note(error, of: log)
             }
@@ -176,7 +177,7 @@ public final class LogCleaner: Sendable {
     }
 
     private func isHeldByCheckpoint(_ log: PartitionLog) -> Bool {
-        guard let candidate = try? log.cleanability(afterCheckpoint: true) else { return false }
+        guard let candidate = try? log.compaction.cleanability(afterCheckpoint: true, access(to: log)) else { return false }
         return candidate.isDue(log.configuration)
     }
 
@@ -186,7 +187,8 @@ public final class LogCleaner: Sendable {
         var best: (log: PartitionLog, cleanability: Cleanability)?
         for log in logs {
             do throws(LogError) {
-                guard let candidate = try log.cleanability(), candidate.isDue(log.configuration) else {
+                guard let candidate = try log.compaction.cleanability(access(to: log)), candidate.isDue(log.configuration) else {
+                    if !log.fileWork.hasJobs { log.cleaning.loadCount = 0 }
                     continue
                 }
                 if let best, !candidate.isMoreUrgent(than: best.cleanability) { continue }
@@ -198,7 +200,7 @@ public final class LogCleaner: Sendable {
         guard let best else { return nil }
         do throws(LogError) {
             return CleaningRound(
-                try best.log.planCleaning(best.cleanability), configuration: configuration,
+                try best.log.compaction.plan(best.cleanability, access(to: best.log)), configuration: configuration,
                 throttle: throttle,
                 secret: secret())
         } catch {
@@ -207,10 +209,17 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// Logs why compaction skips a log. Closed logs and offline directories are skipped silently.
+    private func access(to log: PartitionLog) -> DiskAccess {
+        log.fileWork.access(afterLoads: log.cleaning.loadCount)
+    }
+
+    /// Logs why compaction skips a log, or loads what the next search needs. Closed logs and offline directories are skipped silently.
     private func note(_ error: LogError, of log: PartitionLog) {
         switch error {
-        case .directoryOffline, .closed: return
+        case .directoryOffline, .closed, .awaitsFileWork: return
+        case .notInMemory(let read):
+            log.cleaning.loadCount += 1
+            log.fileWork.load(read) {}
         default:
             logger.log(
                 .warn, "log skipped by compaction",
@@ -235,11 +244,11 @@ public final class LogCleaner: Sendable {
         switch outcome.result {
         case .failure(let error): give(up: round, error, logs, lane: lane)
         case .success(.finished(let summary)):
-            log.finishCleaning(round.plan, summary)
+            log.compaction.finish(round.plan, summary)
             release(lane)
         case .success(.group(let group)):
             // The next call of `maintain` tries again.
-            guard log.prepareCommit(of: round.plan) else {
+            guard log.compaction.prepareCommit(of: round.plan) else {
                 return state.withLock { $0.outcomes[lane] = outcome }
             }
             commit(group, of: round, to: log, lane: lane)
@@ -250,12 +259,12 @@ public final class LogCleaner: Sendable {
     private func commit(_ group: CleanedGroup, of round: CleaningRound, to log: PartitionLog, lane: Int) {
         var failure: CleaningError?
         do throws(LogError) {
-            let isTaken = try log.commit(group, of: round.plan) { failure = $0.map { .log($0) } }
+            let isTaken = try log.compaction.commit(group, of: round.plan) { failure = $0.map { .log($0) } }
             if !isTaken { failure = .cancelled }
         } catch {
             failure = .log(error)
         }
-        log.afterFileWork { [self] in
+        log.fileWork.after { [self] in
             if let failure { return give(up: round, failure, [log], lane: lane) }
             let offer = Offer(round: round, lane: lane)
             state.withLock { $0.waiting.append(offer) }
@@ -264,7 +273,7 @@ public final class LogCleaner: Sendable {
     }
 
     private func give(up round: CleaningRound, _ error: CleaningError, _ logs: [PartitionLog], lane: Int) {
-        logs.first { $0.cleaning.cancellation === round.plan.cancellation }?.endCleaning(
+        logs.first { $0.cleaning.cancellation === round.plan.cancellation }?.compaction.end(
             round.plan, because: error)
         release(lane)
         // After a temporary error, such as a full disk, back off before the next round.

@@ -30,44 +30,14 @@ public final class FileWorker {
     private final class Job {
         /// Nil for a step of `later`.
         let owner: ObjectIdentifier?
-        let work: Work
+        let work: OnceJob
         /// Nil once the job has ended. If that was ahead of its turn, it is still in the queue.
         var then: ((LogError?) -> Void)?
 
-        init(owner: ObjectIdentifier?, work: Work, then: @escaping (LogError?) -> Void) {
+        init(owner: ObjectIdentifier?, work: OnceJob, then: @escaping (LogError?) -> Void) {
             self.owner = owner
             self.work = work
             self.then = then
-        }
-    }
-
-    /// The part of a job that waits for the disk. It runs once, on the first thread that calls `run`; another
-    /// caller waits for the result.
-    private final class Work: Sendable {
-        private struct State: Sendable {
-            var body: (@Sendable () throws -> Void)?
-            var failure: LogError?
-        }
-
-        private let directory: LogDirectory
-        private let state: Locked<State>
-
-        init(_ directory: LogDirectory, _ body: (@Sendable () throws -> Void)?) {
-            self.directory = directory
-            state = Locked(State(body: body))
-        }
-
-        func run() -> LogError? {
-            state.withLock { state in
-                guard let body = state.body.take() else { return state.failure }
-                do {
-                    try directory.checkOnline()
-                    try directory.activity.measure(body)
-                } catch {
-                    state.failure = directory.writeFailed(error)
-                }
-                return state.failure
-            }
         }
     }
 
@@ -87,7 +57,8 @@ public final class FileWorker {
     ) throws(LogError) {
         var hasReturned = false
         var failure: LogError?
-        let job = Job(owner: ObjectIdentifier(owner), work: Work(directory, work)) { error in
+        let measured = OnceJob(in: directory) { try directory.activity.measure(work) }
+        let job = Job(owner: ObjectIdentifier(owner), work: measured) { error in
             failure = error
             if let error, hasReturned {
                 directory.logger.log(
@@ -103,7 +74,7 @@ public final class FileWorker {
     /// Runs `step` on the lane when the jobs that were started in `directory` so far have ended. The lane
     /// serves requests between two such steps. Steps that wait when the lane ends are dropped.
     public func later(in directory: LogDirectory, _ step: @escaping () -> Void) {
-        add(Job(owner: nil, work: Work(directory, nil)) { _ in step() }, in: directory)
+        add(Job(owner: nil, work: OnceJob {}) { _ in step() }, in: directory)
     }
 
     /// Ends the jobs of `owner` before it returns: waits for one that is running, and runs the others on the
@@ -135,7 +106,7 @@ public final class FileWorker {
         }
     }
 
-    private func end(_ job: Job) { if let then = job.then.take() { then(job.work.run()) } }
+    private func end(_ job: Job) { if let then = job.then.take() { then(job.work.finish()) } }
 
     private func add(_ job: Job, in directory: LogDirectory) {
         guard submit != nil else { return end(job) }
@@ -162,7 +133,7 @@ public final class FileWorker {
                 continue
             }
             queue.isBusy = true
-            submit(queue.directory, { _ = work.run() }) { [weak self, weak queue] in
+            submit(queue.directory, { work.perform() }) { [weak self, weak queue] in
                 guard let self, let queue else { return }
                 // `dropJobs` may have removed the job meanwhile.
                 if queue.jobs.first?.work === work, let job = queue.jobs.removeFirst() { end(job) }

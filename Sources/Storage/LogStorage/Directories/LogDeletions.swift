@@ -20,7 +20,9 @@ final class LogDeletions {
         let path: String
         let target: String
         /// The log's last write, which may still create files under `path`.
-        let lastJob: OffloadedJob?
+        let lastJob: OnceJob?
+        /// Writes the records that only the memory and the journal have, for a folder that is kept.
+        let tailJob: OnceJob?
     }
 
     /// A closed log whose directory may still have the partition's name.
@@ -56,15 +58,25 @@ final class LogDeletions {
     /// - Parameter id: 128 random bits that make the name of the `-delete` directory unique.
     /// - Parameter keepsFiles: renames the directory to `-stray` instead.
     func add(_ log: PartitionLog, id: (UInt64, UInt64), keepsFiles: Bool = false) {
+        var tailJob: OnceJob?
+        if keepsFiles {
+            try? log.writeTail()
+            // The lane may not write it, or the write was refused.
+            if let (bytes, position) = log.writer.durability.tailContents {
+                let file = log.writer.active.file
+                tailJob = OnceJob(in: log.directory) { try file.write([bytes], at: position) }
+            }
+        }
         // This cancels compaction, which would otherwise report the vanished files as a disk failure.
         log.abandon()
         // At once, because the entries of a closed log would hold up the journal's checkpoints. A crash
         // before the rename may then leave the log without its last records; the metadata no longer have it.
-        log.discardJournalEntries()
+        if tailJob == nil { log.writer.durability.journaled?.discard() }
         let name = LogLayout.directoryName(log.partition, keepsFiles ? .stray : .delete, id: id)
         let target = LogLayout.path(log.directory.path, name)
         let rename = Rename(
-            partition: log.partition, path: log.path, target: target, lastJob: log.commit.abandonedJob)
+            partition: log.partition, path: log.path, target: target, lastJob: log.writer.abandonedJob,
+            tailJob: tailJob)
         entries.append(Entry(log: log, rename: rename, keepsFiles: keepsFiles))
         entryCounts[log.partition, default: 0] += 1
         schedule(in: log.directory)
@@ -84,7 +96,7 @@ final class LogDeletions {
             var failure: LogError?
             if !entry.hasJob { startJob(in: directory) { failure = $0 } }
             // The jobs of the logs themselves still use the old paths.
-            for entry in entries { entry.log.finishFileWork() }
+            for entry in entries { entry.log.fileWork.finish() }
             worker.finishJobs(of: self)
             let remains = entries.contains { $0.log === entry.log }
             if remains, let failure { throw failure }
@@ -157,7 +169,12 @@ final class LogDeletions {
         var failure: IOError?
         do throws(IOError) {
             for rename in renames {
-                _ = rename.lastJob?.finish()
+                rename.lastJob?.perform()
+                if let error = rename.tailJob?.finish() {
+                    directory.logger.log(
+                        .error, "stray may lack its last records",
+                        [LogField("partition", rename.partition), LogField("reason", error)])
+                }
                 try directory.removedFiles.restoreFolder(rename.path)
                 try directory.fileSystem.rename(rename.path, to: rename.target)
                 count += 1
@@ -175,6 +192,9 @@ final class LogDeletions {
 
     private func noteRenamed(_ doneCount: Int, ofJob number: Int, in directory: LogDirectory) {
         let ended = entries.indices.filter { entries[$0].jobNumber == number }
+        for index in ended where entries[index].rename.tailJob != nil {
+            entries[index].log.writer.durability.journaled?.discard()
+        }
         let goneCount = directory.failure == nil ? doneCount : ended.count
         for index in ended.dropFirst(goneCount) { entries[index].jobNumber = nil }
         for partition in ended.prefix(goneCount).map({ entries[$0].rename.partition }) {

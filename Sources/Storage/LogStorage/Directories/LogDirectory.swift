@@ -11,6 +11,8 @@ public final class LogDirectory: @unchecked Sendable {
     // @unchecked: mutable state is behind `state`, a lock, or atomic.
     public let path: String
     public let fileSystem: any FileSystem
+    /// See `FileSystem.device(at:)`.
+    let device: UInt64
     public let logger: Logger
     /// `dmq.disk.reserve.bytes`: appends are refused while the volume has less room than this.
     public let reserveByteCount: Int64
@@ -70,8 +72,8 @@ public final class LogDirectory: @unchecked Sendable {
     let appendSyncCount = Atomic<Int>(0)
     /// The logs of all lanes whose tails the full disk has refused. No checkpoint of the journal can end.
     let refusedTailCount = Atomic<Int>(0)
-    /// The bytes of appends that wait for offloaded writes, of all lanes.
-    let offloadedByteCount = Atomic<Int>(0)
+    /// The bytes of appends that wait for threads of the disk, of all lanes.
+    let waitingByteCount = Atomic<Int>(0)
     private let onFailure: (@Sendable (LogDirectory, IOError) -> Void)?
 
     /// - Parameters:
@@ -86,6 +88,7 @@ public final class LogDirectory: @unchecked Sendable {
     ) {
         self.path = path
         self.fileSystem = fileSystem
+        device = fileSystem.device(at: path)
         self.logger = logger
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
@@ -135,7 +138,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// The free space above the reserve at the last measurement.
     var spareByteCount: Int64 { space?.available.subtractingSaturated(reserveByteCount) ?? .max }
 
-    /// Whether free space is near the reserve, so that none should be held in advance. `checkReserve`
+    /// Whether free space is near the reserve, so that none should be held in advance. `admitsAllocation`
     /// measures often enough to see that before appends are refused.
     var isShortOfSpace: Bool { spareByteCount < reserveByteCount / 2 }
 
@@ -181,7 +184,6 @@ public final class LogDirectory: @unchecked Sendable {
     /// Throws if the directory is offline or has too little free space for appends.
     /// - Parameter usesReserve: see `LogConfiguration.usesReserve`.
     func checkAcceptsAppends(usingReserve usesReserve: Bool) throws(LogError) {
-        scheduler.noteAppend()
         guard hasTrouble else { return }
         let (failure, room) = state.withLock { ($0.failure, $0.room) }
         if let failure {
@@ -299,19 +301,20 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// Counts bytes preallocated for appends, so that `checkReserve` knows when to measure free space.
+    /// Counts bytes preallocated for appends, so that `admitsAllocation` knows when to measure free space.
     func noteAllocation(_ byteCount: Int64) { allocatedSinceLook.add(byteCount, ordering: .relaxed) }
 
-    /// Throws if appends must be rejected because free space has fallen below `dmq.disk.reserve.bytes`. Free
-    /// space is normally measured once a second, but a fast writer could fill the disk in between. So this
-    /// measures it again whenever a quarter of the reserve's size has been allocated.
-    func checkReserve(usesReserve: Bool) throws(LogError) {
+    /// Whether free space is still above `dmq.disk.reserve.bytes`. May wait for the disk.
+    ///
+    /// Free space is normally measured once a second, but a fast writer could fill the disk in between. So
+    /// this measures it again whenever a quarter of the reserve's size has been allocated.
+    func admitsAllocation(usingReserve usesReserve: Bool) -> Bool {
         let isDue =
             reserveByteCount > 0 && allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 4
         // Without a reserve, set-aside records and deleted topics must give way before an allocation fails.
-        guard isDue || reserveByteCount == 0 && (expectsRoom || strays.hasFolders) else { return }
+        guard isDue || reserveByteCount == 0 && (expectsRoom || strays.hasFolders) else { return true }
         refreshSpace()
-        try checkAcceptsAppends(usingReserve: usesReserve)
+        return state.withLock { $0.room == .enough || $0.room == .reserve && usesReserve }
     }
 
     /// Measures the volume's free space. Appends are rejected below the reserve and accepted again above it.
@@ -350,7 +353,7 @@ public final class LogDirectory: @unchecked Sendable {
     private func measureSpace() -> VolumeSpace? {
         guard let space = try? fileSystem.space(at: path) else { return nil }
         let needed = reserveByteCount.addingSaturated(lacksRoom ? Self.reopenByteCount : 0)
-        let wanted = max(needed, min(LogSegment.largestAllocation, space.total / 8))
+        let wanted = max(needed, min(SegmentFill.largestAllocation, space.total / 8))
         guard space.available < wanted,
             strays.makeRoom(wanted - space.available, neededByteCount: needed - space.available)
         else { return space }
@@ -371,7 +374,7 @@ public final class LogDirectory: @unchecked Sendable {
 
     /// Also without a reserve, the metadata log must be able to take the record that purges a topic.
     private func leastRoom(on space: VolumeSpace) -> Int64 {
-        max(reserveByteCount, min(LogSegment.largestAllocation, space.total / 16))
+        max(reserveByteCount, min(SegmentFill.largestAllocation, space.total / 16))
     }
 
     /// Decides from the free space whether appends are accepted. Once they are rejected, `reopenByteCount`

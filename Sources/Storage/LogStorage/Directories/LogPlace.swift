@@ -18,6 +18,9 @@ final class LogPlace {
         self.path = path
     }
 
+    /// The same folder for another thread.
+    func copy() -> LogPlace { LogPlace(directory: directory, path: path) }
+
     var fileSystem: any FileSystem { directory.fileSystem }
 
     func filePath(_ kind: LogFileKind, _ baseOffset: Offset, suffix: LogFileSuffix? = nil) -> String {
@@ -38,6 +41,9 @@ final class LogPlace {
             try names.sync()
         }
     }
+
+    /// A copy of this place has renamed the directory.
+    func noteMoved(to target: String) { path = target }
 
     /// Replaces the log's leader epoch file, durably.
     func write(_ epochs: LeaderEpochCache) throws(StateFileError) {

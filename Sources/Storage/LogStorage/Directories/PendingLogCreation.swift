@@ -5,7 +5,7 @@ internal import SystemIO
 /// The state of a new log that has never held a record and whose files are not yet durable.
 ///
 /// One request may create thousands of partitions, and syncing them all would be slow. So a log's files are
-/// only synced before its first change, by `PartitionLog.settle`. A crash before that may lose any of the
+/// only synced before its first change, by a `SavingStep`. A crash before that may lose any of the
 /// files; startup then recreates the log from the cluster metadata. No record is written before the topic ID
 /// is durable, because a crash could otherwise give it to a later topic of the same name.
 struct PendingLogCreation {
@@ -36,7 +36,7 @@ struct PendingLogCreation {
     }
 
     /// Collects the syncs that make the new log durable.
-    func prepareSyncs(of segment: LogSegment, in place: LogPlace) throws(IOError) -> FileSyncs {
+    func prepareSyncs(of segmentFile: any File, in place: LogPlace) throws(IOError) -> FileSyncs {
         let syncs = FileSyncs()
         if let topicID {
             // Written again, because a full disk or a failed sync may have lost the first write.
@@ -45,7 +45,7 @@ struct PendingLogCreation {
         }
         // The journal acknowledges records without a sync of this file, so its inode must be durable. And
         // if a killed process has truncated it to nothing, the disk may still have the old batches.
-        syncs.add(try segment.file())
+        syncs.add(segmentFile)
         syncs.add(directory: try place.openDirectory())
         try place.directory.addSync(ofChild: number, to: syncs)
         return syncs
@@ -60,21 +60,27 @@ extension LogPlace {
     }
 }
 
+extension RecoveredLog {
+    /// Sets the state of a log that has never held a record.
+    mutating func beginEmpty(
+        at base: Offset, _ creation: PendingLogCreation, _ configuration: LogConfiguration, _ logger: Logger
+    ) {
+        (logStartOffset, logEndOffset, recoveryPoint, checkpointedLogStartOffset) = (base, base, base, base)
+        producers = ProducerStates(
+            expirationMilliseconds: configuration.producerIDExpirationMilliseconds,
+            maximumCount: configuration.maximumProducerCount, logger: logger)
+        producers.removeAll(endOffset: base)
+        pendingCreation = creation
+    }
+}
+
 extension LogRecovery {
     /// Sets up an empty log that has never held a record. Syncs nothing.
     mutating func begin(_ pendingCreation: PendingLogCreation) throws -> RecoveredLog {
         let base = opening.logStartOffset ?? .zero
         log.segments.append(try firstSegment(at: base))
-        log.logStartOffset = base
-        log.logEndOffset = base
-        log.recoveryPoint = base
-        log.checkpointedLogStartOffset = base
+        log.beginEmpty(at: base, pendingCreation, opening.configuration, logger)
         log.checkpointedRecoveryPoint = min(opening.recoveryPoint ?? .zero, base)
-        log.producers = ProducerStates(
-            expirationMilliseconds: opening.configuration.producerIDExpirationMilliseconds,
-            maximumCount: opening.configuration.maximumProducerCount, logger: logger)
-        log.producers.removeAll(endOffset: base)
-        log.pendingCreation = pendingCreation
         return log
     }
 
@@ -82,14 +88,18 @@ extension LogRecovery {
     private func firstSegment(at base: Offset) throws(IOError) -> LogSegment {
         let names = Set(entries.map(\.name))
         let kinds = [LogFileKind.log, .offsetIndex, .timeIndex]
-        if kinds.allSatisfy({ names.contains(LogLayout.fileName($0, base)) }),
-            let found = try LogSegment.reopenEmpty(
-                baseOffset: base, place: place, configuration: opening.configuration, now: context.now)
-        {
-            return found
+        if kinds.allSatisfy({ names.contains(LogLayout.fileName($0, base)) }) {
+            let indexes = try SegmentIndexes.openForAppend(place, base, opening.configuration)
+            // An index that has only preallocated space is not empty.
+            if indexes.offsets.wasEmpty, indexes.times.wasEmpty {
+                let files = SegmentFiles(place, base, .active)
+                files.indexes = indexes
+                _ = try files.file()
+                return LogSegment(empty: files, now: context.now)
+            }
         }
-        return try LogSegment.create(
-            baseOffset: base, place: place, configuration: opening.configuration, now: context.now, jitter: 0)
+        let files = try SegmentFiles.create(place, base, opening.configuration).files
+        return LogSegment(empty: files, now: context.now)
     }
 
     /// Whether the log has never held a record and has no checkpointed offsets.

@@ -5,7 +5,7 @@ internal import RecordFormat
 enum FilePlace {
     case fixed(String)
     case log(LogPlace, LogFileKind, Offset)
-    /// An offset index that has a temporary name while it is rebuilt; see `LogSegment.createIndexes`.
+    /// An offset index that has a temporary name while it is rebuilt; see `SegmentFiles.createIndexes`.
     case provisional(LogPlace, Offset)
 
     var path: String {

@@ -115,32 +115,22 @@ struct MappedIndex {
         if heldFile == nil, !isSealed { heldFile = try fileToChange() }
     }
 
-    /// A copy to which another thread may append `count` entries, while this index is only read.
-    /// - Returns: nil if the file has to grow and cannot be opened.
-    func copy(adding count: Int) -> MappedIndex? {
-        guard count > 0, !isSealed else { return nil }
-        var copy = self
-        copy.place = .fixed(path)
-        guard entryCount + count >= mappedEntryCount else { return copy }
-        // Opened now, because the name may belong to another log by the time the thread runs.
-        copy.heldFile = try? fileSystem.open(copy.path, .readWrite)
-        return copy.heldFile == nil ? nil : copy
-    }
-
-    /// Takes over what was appended to the result of `copy`.
-    mutating func adoptEntries(of copy: MappedIndex) {
-        invariant(!isSealed && copy.changeCount >= changeCount, "\(path) has changed beside its copy")
-        (region, mappedEntryCount) = (copy.region, copy.mappedEntryCount)
-        (entryCount, changeCount) = (copy.entryCount, copy.changeCount)
-        (failure, refusal) = (failure ?? copy.failure, copy.refusal)
+    /// Whether `count` more entries can be stored without a call of the file system.
+    func hasRoom(for count: Int) -> Bool {
+        region != nil && min(entryCount + count, maximumEntryCount) <= mappedEntryCount
     }
 
     mutating func letGoOfFile() { heldFile = nil }
 
     func fileToChange() throws(IOError) -> any File {
         if let heldFile { return heldFile }
-        // A lost index is no reason to take the disk offline: its digest shows that it must be rebuilt.
-        return try fileSystem.open(path, .createOrOpen)
+        do {
+            // An open that may create the file waits for a frozen file system, even if the file exists.
+            return try fileSystem.open(path, .readWrite)
+        } catch  where error.errno == .noSuchFile {
+            // A lost index is no reason to take the disk offline: its digest shows that it must be rebuilt.
+            return try fileSystem.open(path, .createOrOpen)
+        }
     }
 
     private mutating func mapEntries(
@@ -256,18 +246,28 @@ struct MappedIndex {
         }
     }
 
-    /// Keeps the first `count` entries and overwrites the rest with zeros, which the next sync makes durable.
-    /// The zeros keep recovery from finding old entries for offsets that are reused after a truncation.
-    mutating func keepFirst(_ count: Int) {
-        invariant(!isSealed, "truncation of the sealed index \(path); open it for appending")
-        guard count < entryCount, let region else { return }
-        let kept = max(count, 0)
-        var bytes = region.mutableBytes
-        for position in kept * entryByteCount..<entryCount * entryByteCount {
-            bytes.storeBytes(of: 0, toByteOffset: position, as: UInt8.self)
+    /// Entries that an index has dropped, and that its file still has.
+    struct StaleEntries {
+        fileprivate let region: MappedRegion
+        fileprivate let positions: Range<Int>
+
+        /// Overwrites them with zeros, which the index's next sync makes durable. Recovery could otherwise
+        /// find old entries for offsets that are reused after a truncation.
+        func erase() {
+            var bytes = region.mutableBytes
+            for position in positions { bytes.storeBytes(of: 0, toByteOffset: position, as: UInt8.self) }
         }
-        entryCount = kept
+    }
+
+    /// Keeps the first `count` entries, and changes no file.
+    /// - Returns: the others, which must be erased before the next append or sync.
+    mutating func dropEntries(after count: Int) -> StaleEntries? {
+        invariant(!isSealed, "truncation of the sealed index \(path); open it for appending")
+        guard count < entryCount, let region else { return nil }
+        let stale = StaleEntries(region: region, positions: max(count, 0) * entryByteCount..<byteCount)
+        entryCount = max(count, 0)
         changeCount += 1
+        return stale
     }
 
     /// On return the entries are on stable storage, though the file may be longer than them.

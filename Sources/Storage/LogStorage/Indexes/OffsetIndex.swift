@@ -99,8 +99,10 @@ extension SparseIndex where Entry == OffsetPosition {
     }
 
     /// Removes the entries with a position at or above `position`. Traps on a sealed index.
-    public func truncate(removingFromPosition position: Int64) {
-        keepFirst(position <= 0 ? 0 : floorIndex(position: position - 1).map { $0 + 1 } ?? 0)
+    public func truncate(removingFromPosition position: Int64) { keepFirst(entryCount(before: position)) }
+
+    func entryCount(before position: Int64) -> Int {
+        position <= 0 ? 0 : floorIndex(position: position - 1).map { $0 + 1 } ?? 0
     }
 
     /// Validates the file as it was opened. Returns a description of the defect, or nil if none is found.

@@ -37,25 +37,13 @@ public final class SparseIndex<Entry: SparseIndexEntry> {
         self.baseOffset = baseOffset
     }
 
-    /// See `MappedIndex.copy(adding:)`.
-    func copy(adding count: Int) -> SparseIndex? { core.copy(adding: count).map(copy(with:)) }
-
-    /// A copy that another thread may change and seal, while this index is only read.
-    func copy() -> SparseIndex {
-        var copied = core
-        copied.wasRenamed(to: .fixed(path))
-        return copy(with: copied)
-    }
-
-    private func copy(with core: MappedIndex) -> SparseIndex {
+    /// A second object for the same file and mapping, with which the index changes threads. One of the two
+    /// may be changed while the other is only read.
+    func copy(at place: FilePlace) -> SparseIndex {
         let copy = SparseIndex(core, baseOffset)
+        copy.core.wasRenamed(to: place)
         copy.newest = newest
         return copy
-    }
-
-    func adoptEntries(of copy: SparseIndex) {
-        core.adoptEntries(of: copy.core)
-        newest = copy.newest
     }
 
     /// Creates an empty index for appending, replacing any existing file.
@@ -113,7 +101,13 @@ public final class SparseIndex<Entry: SparseIndexEntry> {
     func letGoOfFile() { core.letGoOfFile() }
 
     func fileToChange() throws(IOError) -> any File { try core.fileToChange() }
-    func unmap() { core.unmap() }
+
+    /// Gives up the mapping. `lastEntry` stays known.
+    func unmap() {
+        newest = lastEntry
+        core.unmap()
+    }
+
     func mapAgain() throws(IOError) { try core.mapAgain() }
 
     /// The path of the index file.
@@ -155,14 +149,19 @@ public final class SparseIndex<Entry: SparseIndexEntry> {
 
     /// Removes the entries with an offset at or above `offset`. Traps on a sealed index: open it for
     /// appending.
-    public func truncate(removingFrom offset: Offset) {
-        keepFirst(offset <= baseOffset ? 0 : floorIndex(offset: offset - 1).map { $0 + 1 } ?? 0)
+    public func truncate(removingFrom offset: Offset) { keepFirst(entryCount(below: offset)) }
+
+    func entryCount(below offset: Offset) -> Int {
+        offset <= baseOffset ? 0 : floorIndex(offset: offset - 1).map { $0 + 1 } ?? 0
     }
 
     /// Keeps the first `count` entries. Traps on a sealed index.
-    func keepFirst(_ count: Int) {
+    func keepFirst(_ count: Int) { dropEntries(after: count)?.erase() }
+
+    /// See `MappedIndex.dropEntries`.
+    func dropEntries(after count: Int) -> MappedIndex.StaleEntries? {
         newest = nil
-        core.keepFirst(count)
+        return core.dropEntries(after: count)
     }
 
     /// Makes the entries durable. After an error the index may only be read.

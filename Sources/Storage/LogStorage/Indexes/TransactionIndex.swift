@@ -77,7 +77,7 @@ public final class TransactionIndex {
         var strangeVersion: (index: Int, version: Int16)?
         var entries: [AbortedTransaction] = []
         /// Scratch space in which an entry is encoded for its digest.
-        let buffer = IOBuffer(byteCount: entryByteCount)
+        var buffer = IOBuffer(byteCount: entryByteCount)
     }
 
     private var place: FilePlace
@@ -117,7 +117,14 @@ public final class TransactionIndex {
         at place: FilePlace, baseOffset: Offset, _ fileSystem: any FileSystem
     ) throws(IOError) -> TransactionIndex {
         try SegmentSwap.removeIfPresent(place.path, fileSystem)
-        return TransactionIndex(place, baseOffset, isSealed: false, .absent, fileSystem)
+        return empty(at: place, baseOffset: baseOffset, fileSystem)
+    }
+
+    /// An index for appending that is known to have no file.
+    static func empty(
+        at place: FilePlace, baseOffset: Offset, _ fileSystem: any FileSystem
+    ) -> TransactionIndex {
+        TransactionIndex(place, baseOffset, isSealed: false, .absent, fileSystem)
     }
 
     /// Opens a previously sealed index for appending. The file is opened on first use.
@@ -150,6 +157,22 @@ public final class TransactionIndex {
     public func wasRenamed(to path: String) { wasRenamed(to: .fixed(path)) }
 
     func wasRenamed(to place: FilePlace) { self.place = place }
+
+    /// A second object for the same file, with which the index changes threads.
+    func copy(at place: FilePlace) -> TransactionIndex {
+        let copy = TransactionIndex(place, baseOffset, isSealed: isSealed, state, fileSystem)
+        if case .appending(var open) = state {
+            open.buffer = IOBuffer(byteCount: Self.entryByteCount)
+            copy.state = .appending(open)
+        }
+        (copy.changeCount, copy.syncedChangeCount) = (changeCount, syncedChangeCount)
+        copy.directoryNeedsSync = directoryNeedsSync
+        if claim != nil { copy.noteOpened() }
+        return copy
+    }
+
+    /// Whether the file was opened, or found to be missing.
+    var isLoaded: Bool { if case .unopened = state { false } else { true } }
 
     /// Opens the index file on first use.
     private func load() throws(IOError) {
@@ -272,11 +295,7 @@ public final class TransactionIndex {
     /// consumers would see aborted records. Throws `invalidArgument` if its last offset is not above the
     /// previous entry's.
     public func append(_ transaction: AbortedTransaction) throws(IOError) {
-        try perform(prepareWrite(of: [transaction]))
-    }
-
-    /// Performs a prepared write on this thread.
-    func perform(_ write: TransactionIndexWrite) throws(IOError) {
+        let write = try prepareWrite(of: [transaction])
         defer { adopt(write) }
         try write.perform()
     }
@@ -353,21 +372,35 @@ public final class TransactionIndex {
 
     /// Removes the entries with a last offset at or above `offset`. Traps when a sealed index has such
     /// entries.
-    public func truncate(to offset: Offset) throws(IOError) {
-        try keepFirst(countBelow(offset, of: try entryCount()))
-    }
+    public func truncate(to offset: Offset) throws(IOError) { try dropEntries(from: offset)?.erase() }
 
     /// Keeps the first `kept` entries. Traps when a sealed index has more.
-    func keepFirst(_ kept: Int) throws(IOError) {
+    func keepFirst(_ kept: Int) throws(IOError) { try dropEntries(after: kept)?.erase() }
+
+    /// Entries that the index has dropped, and that its file still has.
+    struct StaleEntries {
+        fileprivate let file: any File
+        fileprivate let position: Int64
+
+        func erase() throws(IOError) { try file.truncate(to: position) }
+    }
+
+    /// Like `truncate`, but changes no file.
+    /// - Returns: the entries that must be erased before the next append or sync.
+    func dropEntries(from offset: Offset) throws(IOError) -> StaleEntries? {
+        try dropEntries(after: countBelow(offset, of: try entryCount()))
+    }
+
+    private func dropEntries(after kept: Int) throws(IOError) -> StaleEntries? {
         let count = try entryCount()
-        guard kept < count else { return }
+        guard kept < count else { return nil }
         guard case .appending(var open) = state else {
             invariantFailed("truncation of the sealed index \(path); open it for appending")
         }
-        try open.file.truncate(to: Int64(kept * Self.entryByteCount))
         open.entries.removeLast(count - kept)
         state = .appending(open)
         changeCount += 1
+        return StaleEntries(file: open.file, position: Int64(kept * Self.entryByteCount))
     }
 
     /// Makes the entries and the file's directory entry durable.

@@ -2,7 +2,7 @@ internal import SystemIO
 
 /// The entries of an active segment's indexes that were not durable at some moment.
 struct UnsyncedIndexes {
-    private let segment: LogSegment
+    private let files: SegmentFiles
     private var offsets: MappedIndex.Unsynced?
     private var times: MappedIndex.Unsynced?
     private let transactions: TransactionIndex.Unsynced?
@@ -10,14 +10,17 @@ struct UnsyncedIndexes {
     private var claim: FileClaim?
 
     init(of segment: LogSegment) {
-        self.segment = segment
-        offsets = segment.openedOffsetIndex?.unsynced
-        times = segment.openedTimeIndex?.unsynced
-        transactions = segment.openedTransactionIndex?.unsynced
-        if !isEmpty { claim = segment.claim }
+        files = segment.files
+        offsets = files.indexes?.offsets.unsynced
+        times = files.indexes?.times.unsynced
+        transactions = files.openedTransactions?.unsynced
+        if !isEmpty { claim = files.claim }
     }
 
     var isEmpty: Bool { offsets == nil && times == nil && transactions == nil }
+
+    /// The error that has kept an index from growing, if the disk may have failed.
+    var failure: IOError? { files.indexes.flatMap { $0.offsets.failure ?? $0.times.failure } }
 
     /// Syncs them, on any thread.
     mutating func sync() throws(IOError) {
@@ -30,8 +33,8 @@ struct UnsyncedIndexes {
     /// Opens their files for syncs through the lane's queue, after which they count as synced.
     func prepareSyncs() throws(IOError) -> FileSyncs {
         let syncs = FileSyncs()
-        if offsets != nil, let index = segment.openedOffsetIndex { syncs.add(try index.fileToChange()) }
-        if times != nil, let index = segment.openedTimeIndex { syncs.add(try index.fileToChange()) }
+        if offsets != nil, let index = files.indexes?.offsets { syncs.add(try index.fileToChange()) }
+        if times != nil, let index = files.indexes?.times { syncs.add(try index.fileToChange()) }
         try transactions?.add(to: syncs)
         syncs.onSynced = { noteSynced() }
         return syncs
@@ -39,8 +42,8 @@ struct UnsyncedIndexes {
 
     /// Tells the indexes, on their lane, that these entries are durable.
     func noteSynced() {
-        if let offsets { segment.openedOffsetIndex?.noteSynced(offsets) }
-        if let times { segment.openedTimeIndex?.noteSynced(times) }
-        if let transactions { segment.openedTransactionIndex?.noteSynced(transactions) }
+        if let offsets { files.indexes?.offsets.noteSynced(offsets) }
+        if let times { files.indexes?.times.noteSynced(times) }
+        if let transactions { files.openedTransactions?.noteSynced(transactions) }
     }
 }

@@ -21,7 +21,7 @@ public enum FolderRestoration {
             if let topicID { try StateFileCheck.restore(topicID, in: place) }
         }
         // The job logs its failure.
-        try? log.startFileWork("restoration of the folder", work) { error in
+        try? log.fileWork.start("restoration of the folder", work) { error in
             log.integrity.isRestoringFolder = false
             let bases = lost.withLock { $0 }
             for segment in log.segments.all where bases.contains(segment.baseOffset) { segment.suspect() }

@@ -60,13 +60,9 @@ extension MappedIndex {
 extension LogSegment {
     /// Includes the new entries of the open indexes in their digests.
     func extendDigests() {
-        guard var digests = health.digests else { return }
-        if let index = openedOffsetIndex { digests.offsets = index.extending(digests.offsets, upTo: .max) }
-        if let index = openedTimeIndex { digests.times = index.extending(digests.times, upTo: .max) }
-        if let index = openedTransactionIndex {
-            digests.transactions = index.extending(digests.transactions, upTo: .max)
-        }
-        health.digests = digests
+        files.indexes?.extend(&health.digests)
+        guard let index = files.openedTransactions, let known = health.digests?.transactions else { return }
+        health.digests?.transactions = index.extending(known, upTo: .max)
     }
 
     /// Begins new digests, because entries of the open indexes are about to be removed. If the old ones do
@@ -74,11 +70,11 @@ extension LogSegment {
     func restartDigests() throws(IOError) {
         health.revision += 1
         guard let digests = health.digests else { return }
-        _ = try transactionIndex.entryCount()
+        _ = try files.transactions.entryCount()
         let isIntact =
-            openedOffsetIndex?.begins(with: digests.offsets) == true
-            && openedTimeIndex?.begins(with: digests.times) == true
-            && transactionIndex.begins(with: digests.transactions)
+            files.indexes?.offsets.begins(with: digests.offsets) == true
+            && files.indexes?.times.begins(with: digests.times) == true
+            && files.transactions.begins(with: digests.transactions)
         health.digests = isIntact ? IndexDigests() : nil
         if !isIntact { suspect() }
     }
@@ -86,21 +82,21 @@ extension LogSegment {
     /// Compares an index with its digest before the first use since it was opened or loaded.
     @inline(__always)
     func verify(_ index: some DigestibleIndex, _ kind: LogFileKind) throws(LogError) {
-        if health.verifiedIndexes & kind.indexBit == 0 { try compare(index, kind) }
+        if files.verifiedIndexes & kind.indexBit == 0 { try compare(index, kind) }
     }
 
     private func compare(_ index: any DigestibleIndex, _ kind: LogFileKind) throws(LogError) {
         if let digests = health.digests, !index.begins(with: digests[kind]) {
             throw .corrupt(path: index.path, position: 0, reason: "the index does not match its checksum")
         }
-        health.verifiedIndexes |= kind.indexBit
+        files.verifiedIndexes |= kind.indexBit
     }
 }
 
 extension LogFileKind {
     static let indexes: [LogFileKind] = [.offsetIndex, .timeIndex, .transactionIndex]
 
-    /// The kind's bit in `SegmentHealth.verifiedIndexes`.
+    /// The kind's bit in `SegmentFiles.verifiedIndexes`.
     var indexBit: UInt8 {
         switch self {
         case .offsetIndex: 1

@@ -22,7 +22,7 @@ enum IndexSwap {
         // Readers use the open files while they are renamed.
         do { try group.openIndexes(for: segment) } catch { return then("\(error)") }
         (segment.health.digests, segment.knownLargestTimestamp) = (group.digests, group.largestTimestamp)
-        segment.health.verifiedIndexes = 0
+        segment.files.verifiedIndexes = 0
         segment.health.revision += 1
         let work = { @Sendable (place: LogPlace) in
             let names = try place.openDirectory()
@@ -33,8 +33,8 @@ enum IndexSwap {
             try names.sync()
         }
         // `then` receives the error.
-        try? log.startFileWork("new indexes", work) { error in
-            segment.releaseFiles()
+        try? log.fileWork.start("new indexes", work) { error in
+            segment.files.release()
             if error == nil { (segment.health.defect, segment.health.hasDoubtfulAborts) = (nil, false) }
             then(error.map { "\($0)" })
         }

@@ -26,14 +26,16 @@ public struct DamagedPart: Sendable, Equatable {
     public let reason: String
 }
 
-// What replicas and readers see of a log's damage.
-extension PartitionLog {
+/// What replicas and readers see of a log's damage, and how they ask for its repair.
+public struct LogRepairs {
+    let log: PartitionLog
+
     /// The damage that is known and not repaired, in the order of the offsets.
     public var damagedParts: [DamagedPart] {
-        let kept = logStartOffset..<max(logStartOffset, logEndOffset)
-        let none = logStartOffset..<logStartOffset
+        let kept = log.logStartOffset..<max(log.logStartOffset, log.logEndOffset)
+        let none = log.logStartOffset..<log.logStartOffset
         var parts: [DamagedPart] = []
-        for segment in segments.all where segment.health.isDamaged {
+        for segment in log.segments.all where segment.health.isDamaged {
             parts += segment.health.faults.map {
                 DamagedPart(offsets: $0.offsets.clamped(to: kept), path: segment.filePath, reason: $0.reason)
             }
@@ -41,7 +43,7 @@ extension PartitionLog {
             parts.append(DamagedPart(offsets: none, path: defect.path, reason: defect.reason))
         }
         if parts.isEmpty, owedRepairs != RepairLeftovers() {
-            parts = [DamagedPart(offsets: none, path: path, reason: "a repair is unfinished")]
+            parts = [DamagedPart(offsets: none, path: log.path, reason: "a repair is unfinished")]
         }
         return parts
     }
@@ -52,35 +54,35 @@ extension PartitionLog {
     public var firstDamagedOffset: Offset? { damagedRanges.first?.lowerBound }
 
     /// Whether the log needs records from another copy.
-    public var lacksRecords: Bool { integrity.leftovers.isPartlyCopied || firstDamagedOffset != nil }
+    public var lacksRecords: Bool { log.integrity.leftovers.isPartlyCopied || firstDamagedOffset != nil }
 
     /// Whether the log lacks records, and the first attempt to fetch them has not ended.
-    public var awaitsRepair: Bool { place.onSuspicion != nil && integrity.obstacle == nil && lacksRecords }
+    public var awaitsRepair: Bool { log.place.onSuspicion != nil && log.integrity.obstacle == nil && lacksRecords }
 
     /// Why the last repair has left damage.
-    public var repairObstacle: String? { integrity.obstacle }
+    public var repairObstacle: String? { log.integrity.obstacle }
 
     /// The base offset of a segment that waits for a `SegmentCheck`.
-    public var firstSuspectOffset: Offset? { segments.all.first(where: \.health.isSuspect)?.baseOffset }
+    public var firstSuspectOffset: Offset? { log.segments.all.first(where: \.health.isSuspect)?.baseOffset }
 
     /// The offset below which compaction may have removed tombstones or markers that other replicas need.
     public var compactedEndOffset: Offset {
-        configuration.cleanupPolicy.contains(.compact) ? purgedEndOffset : .zero
+        log.configuration.cleanupPolicy.contains(.compact) ? log.cleaning.purgedEndOffset : .zero
     }
 
     /// Asks for a check of the segment whose file has caused `error`, if the error may mean damage.
     /// - Returns: the error for the reader, which is `awaitsRepair` while a repair may help.
     @discardableResult
     public func suspect(_ error: LogError) -> LogError {
-        guard place.onSuspicion != nil, let (name, position) = error.damagedFile,
-            let index = segments.floorIndex(name.baseOffset)
+        guard log.place.onSuspicion != nil, let (name, position) = error.damagedFile,
+            let index = log.segments.floorIndex(name.baseOffset)
         else { return error }
-        let health = segments[index].health
+        let health = log.segments[index].health
         let isKnown =
             health.faults.contains { $0.positions.lowerBound == position && name.kind == .log }
             || health.defect != nil && name.kind != .log
-        if !isKnown { segments[index].suspect() }
-        return isKnown && integrity.hasNoCopy ? error : .awaitsRepair(reason: "\(error)")
+        if !isKnown { log.segments[index].suspect() }
+        return isKnown && log.integrity.hasNoCopy ? error : .awaitsRepair(reason: "\(error)")
     }
 
     /// Whether no check and no repair is due. A log that reads a removed file lacks no records, and is not
@@ -89,21 +91,63 @@ extension PartitionLog {
 
     /// Asks for a check of all segments.
     public func suspectAllSegments() {
-        for segment in segments.all where segment.byteCount > 0 { segment.health.isSuspect = true }
-        place.onSuspicion?()
+        for segment in log.segments.all where segment.byteCount > 0 { segment.health.isSuspect = true }
+        log.place.onSuspicion?()
     }
 
     /// Asks for a check of the segment with `offset`, unless its damage is known.
     public func suspectSegment(at offset: Offset) {
-        let segment = segments[segments.floorIndex(offset) ?? 0]
+        let segment = log.segments[log.segments.floorIndex(offset) ?? 0]
         if !segment.health.isDamaged { segment.suspect() }
     }
 
     /// Keeps compaction from purging tombstones and markers, because another replica repairs itself from this
     /// log. Each purge would make it start over.
     public func deferPurging(forMilliseconds milliseconds: UInt64) {
-        integrity.purgesFromMilliseconds = lane.monotonicMilliseconds.addingSaturated(milliseconds)
+        log.integrity.purgesFromMilliseconds = log.lane.monotonicMilliseconds.addingSaturated(milliseconds)
     }
+
+    // MARK: Doubt
+
+    // Producer state and transaction indexes that were derived while batches were missing are guesses: a lost
+    // abort marker shows aborted records, and a lost commit marker hides committed ones.
+    //
+    // | state | entered when | left when |
+    // | --- | --- | --- |
+    // | `doubtfulOffset` of the log | a replay skips damage | the log is whole, and is replayed again |
+    // | `hasDoubtfulAborts` of a segment | that second replay ends | its index is confirmed or rebuilt |
+    //
+    // The inventory stores both states as one offset, so a restart goes back to the first state.
+
+    /// Whether the producer state was derived without some batches.
+    public var hasDoubtfulProducers: Bool { log.integrity.leftovers.doubtfulOffset != nil }
+
+    /// All work that a repair still owes, as the inventory stores it.
+    var owedRepairs: RepairLeftovers {
+        var leftovers = log.integrity.leftovers
+        leftovers.doubt(from: log.segments.all.first(where: \.health.hasDoubtfulAborts)?.baseOffset)
+        return leftovers
+    }
+
+    /// Throws while the producer state lacks batches that a repair may still fetch. If no copy has them,
+    /// producers go on: a retry can then only repeat a batch that is lost.
+    @inline(__always)
+    func checkProducersAreKnown() throws(LogError) {
+        guard hasDoubtfulProducers, log.place.onSuspicion != nil, !log.integrity.hasNoCopy else { return }
+        throw .awaitsRepair(reason: "the producer state of \(log.path) is incomplete")
+    }
+
+    /// The error for a reader that needs transaction indexes that are in doubt.
+    var unknownOutcomes: LogError {
+        let reason = "the outcomes of transactions are unknown"
+        return log.integrity.hasNoCopy
+            ? .corrupt(path: log.path, position: 0, reason: reason)
+            : .awaitsRepair(reason: "\(reason) in \(log.path)")
+    }
+}
+
+extension PartitionLog {
+    public var repairs: LogRepairs { LogRepairs(log: self) }
 }
 
 extension LogError {
@@ -134,4 +178,14 @@ extension SegmentFault {
 extension TopicPartition {
     /// Whether the log has an inventory and is repaired by range. The quorum looks after the metadata log.
     var isRepairable: Bool { topic != InternalTopic.clusterMetadata.name }
+}
+
+extension LogSegment {
+    /// Whether the transaction index may be wrong although it passes `verify`. Without a digest, nothing
+    /// shows whether a lost segment had such an index.
+    @inline(__always)
+    func mayLackAborts(entryCount: Int) -> Bool {
+        health.hasDoubtfulAborts
+            || byteCount == 0 && entryCount == 0 && health.digests == nil && !health.faults.isEmpty
+    }
 }

@@ -39,8 +39,8 @@ extension LogInventory {
     init(of log: PartitionLog, below recoveryPoint: Offset) {
         topicID = log.topicID
         leaderEpochs = log.leaderEpochs.entries
-        purgedEndOffset = log.purgedEndOffset
-        leftovers = log.owedRepairs
+        purgedEndOffset = log.compaction.purgedEndOffset
+        leftovers = log.repairs.owedRepairs
         for (index, segment) in log.segments.all.enumerated() where segment.baseOffset < recoveryPoint {
             let health = segment.health
             // The next start would take a gap or an overlap for damage.

@@ -31,6 +31,8 @@ public final class LogRepair {
     /// Whether all segments below `copiedEndOffset` are replaced, whatever becomes of the later ones.
     private var isCopyComplete = false
     private var hasSkipped = false
+    /// The loads of transaction indexes for the next rewrite.
+    private var loadCount = 0
     private var copiesFromReplica: Bool { copiedEndOffset > .zero }
 
     /// Begins an attempt. Until `end`, the log is not compacted and stays on its lane.
@@ -38,11 +40,11 @@ public final class LogRepair {
         invariant(!log.integrity.isRepairing, "a second repair of \(log.path)")
         self.log = log
         checkpoints = logs.checkpoints(of: log)
-        log.cancelCleaning()
+        log.cleaning.cancelRound()
         // Any segment may have records again that compaction had removed.
         if log.integrity.leftovers.isPartlyCopied { log.cleaning.noteTruncation(to: .zero) }
         log.integrity.isRepairing = true
-        log.fileWork.beginStep()
+        log.fileWork.beginUse()
     }
 
     /// Prepares to copy the compacted part from an intact replica, if the damage lies in it.
@@ -50,15 +52,15 @@ public final class LogRepair {
     /// - Returns: false if the damaged ranges are all that is needed.
     public func copiesCompactedPart(upTo compactedEndOffset: Offset) throws(LogError) -> Bool {
         invariant(position == .zero, "\(log.path) chooses its source after its first rewrite")
-        let end = min(max(compactedEndOffset, log.compactedEndOffset), log.writtenEndOffset)
+        let end = min(max(compactedEndOffset, log.repairs.compactedEndOffset), log.writtenEndOffset)
         guard log.configuration.cleanupPolicy.contains(.compact),
-            log.integrity.leftovers.isPartlyCopied || log.firstDamagedOffset ?? end < end
+            log.integrity.leftovers.isPartlyCopied || log.repairs.firstDamagedOffset ?? end < end
         else { return false }
         try log.checkChangeable()
-        try log.setPurgedEndOffset(max(end, log.purgedEndOffset))
+        try log.compaction.setPurgedEndOffset(max(end, log.compaction.purgedEndOffset))
         copiedEndOffset = end
         log.integrity.leftovers.isPartlyCopied = true
-        log.purgeCount += 1
+        log.cleaning.purgeCount += 1
         return true
     }
 
@@ -67,7 +69,7 @@ public final class LogRepair {
     public func nextStep(mayGiveUp: Bool) throws(LogError) -> Step {
         invariant(log.integrity.isRepairing, "the repair of \(log.path) has ended")
         try log.checkUsable()
-        if log.hasFileWork { return .awaitFileWork }
+        if log.fileWork.hasJobs || log.writer.owesSteps { return .awaitFileWork }
         let found = log.segments.all.firstIndex {
             $0.baseOffset >= position && ($0.health.isDamaged || $0.baseOffset < copiedEndOffset)
         }
@@ -80,45 +82,40 @@ public final class LogRepair {
             try endActiveSegment()
             return .awaitCheckpoint
         }
-        guard log.checkpointedRecoveryPoint >= log.endOffset(ofSegment: index) else {
+        guard log.checkpoints.recoveryPoint >= log.endOffset(ofSegment: index) else {
             log.requestSync()
             return .awaitCheckpoint
         }
         let offsets = segment.baseOffset..<log.endOffset(ofSegment: index)
-        position = offsets.upperBound
+        var outcomes: SegmentRewrite.Outcomes?
+        do { if mayGiveUp { outcomes = try self.outcomes(in: offsets) } } catch {
+            guard case .notInMemory(let read) = error else { throw error }
+            loadCount += 1
+            log.fileWork.load(read) {}
+            return .awaitFileWork
+        }
+        (position, loadCount) = (offsets.upperBound, 0)
         var missing = RangeSet(segment.health.faults.map { $0.offsets.clamped(to: offsets) })
         missing.insert(contentsOf: (Offset.zero..<copiedEndOffset).clamped(to: offsets))
         missing.remove(contentsOf: .zero..<log.logStartOffset)
         return .rewrite(
             SegmentRewrite(
                 log, index, missing: Array(missing.ranges), plan(segment, offsets),
-                mayGiveUp: mayGiveUp, mayGiveUp ? outcomes(in: offsets) : nil))
+                mayGiveUp: mayGiveUp, outcomes))
     }
 
     /// Only sealed segments are swapped. An empty one cannot be sealed, and just gets new files.
     private func endActiveSegment() throws(LogError) {
-        let old = log.segments.active
-        // The file may have been removed while it was closed.
-        if old.openedFile == nil {
-            old.openedFile = try log.directory.writing {
-                try log.place.fileSystem.open(old.filePath, .createOrOpen)
-            }
-        }
-        guard old.byteCount == 0 else { return try log.roll() }
+        let (health, path) = (log.segments.active.health, log.segments.active.filePath)
         try log.checkChangeable()
-        try log.drainAndSync()
-        guard old.byteCount == 0 else { return }
-        try log.directory.writing {
-            let names = try log.place.openDirectory()
-            let new = try LogSegment.create(
-                baseOffset: old.baseOffset, place: log.place, configuration: log.configuration,
-                now: log.lane.now, jitter: old.jitterMilliseconds)
-            try new.file().sync(.data)
-            try names.sync()
-            _ = log.segments.replace(log.segments.count - 1..<log.segments.count, with: new)
-            try log.commit.reset(to: new, endOffset: new.baseOffset, isSynced: true)
+        guard log.writer.fill.contents.byteCount > 0 else {
+            // A roll or a renewal may be queued already.
+            guard log.writer.isIdle else { return }
+            return try log.writer.enqueue(RenewalStep { [self] in noteRepaired(health, path: path) })
         }
-        noteRepaired(old.health, path: old.filePath)
+        // The file may have been removed while it was closed.
+        try log.writer.enqueue(OpeningStep(restoresFile: true))
+        try log.beginRoll(now: log.lane.now)
     }
 
     private func plan(_ segment: LogSegment, _ offsets: Range<Offset>) -> CleanerPlan {
@@ -135,9 +132,16 @@ public final class LogRepair {
             highWatermark: .zero, cancellation: cancellation)
     }
 
-    private func outcomes(in offsets: Range<Offset>) -> SegmentRewrite.Outcomes? {
-        if log.hasDoubtfulProducers { return nil }
-        let aborted = try? log.indexedAborts(from: offsets.lowerBound, upTo: offsets.upperBound, .blocking)
+    private func outcomes(in offsets: Range<Offset>) throws(LogError) -> SegmentRewrite.Outcomes? {
+        if log.repairs.hasDoubtfulProducers { return nil }
+        var aborted: [AbortedTransaction]?
+        do {
+            aborted = try log.search.indexedAborts(
+                from: offsets.lowerBound, upTo: offsets.upperBound, log.fileWork.access(afterLoads: loadCount))
+        } catch {
+            // After any other error the outcomes are unknown.
+            if case .notInMemory = error { throw error }
+        }
         var open: [ProducerID: Offset] = [:]
         for entry in log.producerEntries { open[entry.producerID] = entry.currentTransactionFirstOffset }
         return SegmentRewrite.Outcomes(aborted: aborted, open: open)
@@ -161,31 +165,31 @@ public final class LogRepair {
         // The other copy may be less compacted. A crash must forget neither that nor the leftovers.
         if rewrite.copiedByteCount > 0 {
             // Aborted records may be back, whose entries compaction has dropped from later indexes.
-            let compacted = group.nextBaseOffset..<max(log.firstDirtyOffset, group.nextBaseOffset)
+            let compacted = group.nextBaseOffset..<max(log.compaction.firstDirtyOffset, group.nextBaseOffset)
             for segment in log.segments.all where compacted.contains(segment.baseOffset) { segment.suspect() }
             log.cleaning.noteTruncation(to: group.baseOffset)
         }
         checkpoints?.update(log.partition) { [log] offsets in
-            offsets.firstDirtyOffset = offsets.firstDirtyOffset.map { min($0, log.firstDirtyOffset) }
-            offsets.inventory?.leftovers = log.owedRepairs
+            offsets.firstDirtyOffset = offsets.firstDirtyOffset.map { min($0, log.compaction.firstDirtyOffset) }
+            offsets.inventory?.leftovers = log.repairs.owedRepairs
         }
         // `then` receives the error.
-        try? log.startFileWork("checkpoint", { [checkpoints] _ in try checkpoints?.write() }) {
+        try? log.fileWork.start("checkpoint", { [checkpoints] _ in try checkpoints?.write() }) {
             [self] error in
             if let error { return then("\(error)") }
-            log.afterFileWork { [self] in swap(group, rewrite, then) }
+            log.fileWork.after { [self] in swap(group, rewrite, then) }
         }
     }
 
     private func swap(_ group: CleanedGroup, _ rewrite: SegmentRewrite, _ then: @escaping (String?) -> Void) {
         var failure: String?
         do throws(LogError) {
-            let isTaken = try log.commit(group, of: rewrite.plan) { failure = $0.map { "\($0)" } }
+            let isTaken = try log.compaction.commit(group, of: rewrite.plan) { failure = $0.map { "\($0)" } }
             if !isTaken { failure = "\(CleaningError.cancelled)" }
         } catch {
             failure = "\(error)"
         }
-        log.afterFileWork { [self] in
+        log.fileWork.after { [self] in
             if failure == nil, rewrite.lostRanges.isEmpty {
                 noteRepaired(rewrite.health, path: log.place.filePath(.log, group.baseOffset))
             }
@@ -196,12 +200,12 @@ public final class LogRepair {
     private func swapIndexes(
         _ group: CleanedGroup, _ rewrite: SegmentRewrite, _ then: @escaping (String?) -> Void
     ) {
-        log.afterFileWork { [self] in
+        log.fileWork.after { [self] in
             IndexSwap.start(group, of: rewrite.plan, in: log) { [self] failure in
                 if failure == nil {
                     noteRepaired(rewrite.health, path: log.place.filePath(.log, group.baseOffset))
                 }
-                log.afterFileWork { then(failure) }
+                log.fileWork.after { then(failure) }
             }
         }
     }
@@ -216,35 +220,37 @@ public final class LogRepair {
     public func skip(_ rewrite: SegmentRewrite) {
         hasSkipped = true
         guard !log.isClosed, let base = rewrite.plan.sources.first?.baseOffset,
-            let index = log.segments.floorIndex(base), !log.hasFileWork
+            let index = log.segments.floorIndex(base), !log.fileWork.hasJobs
         else { return }
         // The intact batches must be readable meanwhile.
         let segment = log.segments[index]
         let sparse = [LogFileKind.offsetIndex, .timeIndex].map { log.place.filePath($0, base) }
         guard segment.isSealed, !segment.health.faults.isEmpty, let defect = segment.health.defect,
-            sparse.contains(defect.path), (try? segment.remakeIndexes()) != nil
+            sparse.contains(defect.path), segment.cache.rebuild == nil
         else { return }
-        segment.health.defect = nil
+        _ = IndexRebuild.start(segment, of: log, defect: nil) { if $0 { segment.health.defect = nil } }
     }
 
     /// Ends the attempt.
     /// - Parameters:
     ///   - obstacle: why damage remains, if it does.
     ///   - hasNoCopy: all other copies lack the records too.
-    public func end(obstacle: String?, hasNoCopy: Bool) {
+    ///   - then: is called when the log's state tells what the attempt has achieved.
+    public func end(obstacle: String?, hasNoCopy: Bool, then: @escaping () -> Void = {}) {
         invariant(log.integrity.isRepairing, "the repair of \(log.path) ends twice")
-        log.cancelCleaning()
-        log.integrity.isRepairing = false
-        log.fileWork.endStep()
-        var obstacle = obstacle
+        log.cleaning.cancelRound()
         if isCopyComplete { log.integrity.leftovers.isPartlyCopied = false }
-        do throws(LogError) {
-            if !log.lacksRecords { try deriveProducersAgain() }
-        } catch {
-            obstacle = "\(log.suspect(error))"
+        deriveProducersAgain { [self] failure in
+            noteEnd(obstacle: failure.map { "\(log.repairs.suspect($0))" } ?? obstacle, hasNoCopy: hasNoCopy)
+            then()
         }
-        if !log.lacksRecords, !log.hasDoubtfulProducers { checkDoubtfulIndexesAgain() }
-        let isWhole = log.damagedParts.isEmpty
+    }
+
+    private func noteEnd(obstacle: String?, hasNoCopy: Bool) {
+        log.integrity.isRepairing = false
+        log.fileWork.endUse()
+        if !log.repairs.lacksRecords, !log.repairs.hasDoubtfulProducers { checkDoubtfulIndexesAgain() }
+        let isWhole = log.repairs.damagedParts.isEmpty
         log.integrity.obstacle = isWhole ? nil : obstacle
         log.integrity.hasNoCopy = !isWhole && hasNoCopy
         if isWhole { log.cleaning.noteRepaired() }
@@ -260,22 +266,27 @@ public final class LogRepair {
         for segment in log.segments.all[...last] { segment.health.isSuspect = true }
     }
 
-    /// Replaces the producer state that was derived while batches were missing. Waits for the disk.
-    private func deriveProducersAgain() throws(LogError) {
-        guard let offset = log.integrity.leftovers.doubtfulOffset else { return }
-        log.finishFileWork()
-        try log.checkChangeable()
-        try log.drainAndSync()
-        log.truncations.invalidateCheckpoints()
-        log.snapshots.forget(above: offset)
-        do { try log.place.removeSnapshots(above: offset) } catch { throw log.directory.writeFailed(error) }
-        try log.rebuildProducers(upTo: log.logEndOffset)
-        log.integrity.leftovers.doubtfulOffset = nil
-        // A check finds out whether their transaction indexes are right.
-        for segment in log.segments.all where segment.baseOffset >= offset {
-            segment.health.hasDoubtfulAborts = true
-            segment.health.revision += 1
-            segment.suspect()
+    /// Replaces the producer state that was derived while batches were missing.
+    private func deriveProducersAgain(then: @escaping (LogError?) -> Void) {
+        guard !log.repairs.lacksRecords, let offset = log.integrity.leftovers.doubtfulOffset else {
+            return then(nil)
         }
+        var outcome: LogError?? = nil
+        let step = ReplayStep(doubting: offset) { [log] failure in
+            outcome = failure
+            guard failure == nil else { return }
+            log.integrity.leftovers.doubtfulOffset = nil
+            // A check finds out whether their transaction indexes are right.
+            for segment in log.segments.all where segment.baseOffset >= offset {
+                segment.health.hasDoubtfulAborts = true
+                segment.health.revision += 1
+                segment.suspect()
+            }
+        }
+        do throws(LogError) { try log.checkChangeable() } catch { return then(error) }
+        log.truncationState.awaitsReplay = true
+        // The step reports its failure.
+        try? log.writer.enqueue(step)
+        log.when({ outcome != nil }) { [log] in then(outcome ?? log.writer.interruption) }
     }
 }

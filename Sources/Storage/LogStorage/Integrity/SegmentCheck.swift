@@ -32,37 +32,43 @@ public final class SegmentCheck: @unchecked Sendable {
     private let indexInterval: Int
     /// Whether batches that the transaction index depends on may be missing.
     private let lacksHistory: Bool
+    /// Writes the tail of an active segment, if the lane could not.
+    private var tailJob: OnceJob?
     private var outcome: Result<Findings, IOError>?
 
     /// Prepares the check of the segment with `offset`. Nil while the log's files are changing.
     public init?(of log: PartitionLog, at offset: Offset) {
-        guard (try? log.checkUsable()) != nil, !log.hasFileWork else { return nil }
+        guard (try? log.checkUsable()) != nil, !log.fileWork.hasJobs else { return nil }
         let index = log.segments.floorIndex(offset) ?? 0
         segment = log.segments[index]
         isSealed = segment.isSealed
         isOfLastSegment = segment === log.segments.active
         if !isSealed {
-            // The indexes already have the entries of batches that wait to be written.
-            guard log.writtenEndOffset == log.logEndOffset, log.commit.rolls.isEmpty,
-                (try? log.checkDiskAnswers()) != nil,
-                (try? log.writeTail()) != nil
-            else { return nil }
+            // A step may be changing the files.
+            guard log.writer.isIdle, (try? log.checkDiskAnswers()) != nil else { return nil }
+            if !segment.hasTransactionsInMemory(log.fileWork.access()) {
+                let path = log.place.filePath(.transactionIndex, segment.baseOffset)
+                let read = DiskRead([.open(path: path, byteCount: .max)], for: .transactionIndex, of: [segment])
+                log.fileWork.load(read) { [segment] in _ = try? segment.files.transactions.entryCount() }
+                return nil
+            }
             segment.extendDigests()
-            indexSizes[.offsetIndex] = segment.openedOffsetIndex?.byteCount
-            indexSizes[.timeIndex] = segment.openedTimeIndex?.byteCount
-            indexSizes[.transactionIndex] = (try? segment.transactionIndex.entryCount()).map {
+            indexSizes[.offsetIndex] = segment.files.indexes?.offsets.byteCount
+            indexSizes[.timeIndex] = segment.files.indexes?.times.byteCount
+            indexSizes[.transactionIndex] = (try? segment.files.transactions.entryCount()).map {
                 $0 * TransactionIndex.entryByteCount
             }
+            do { tailJob = try log.writer.writeTail() } catch { return nil }
         }
         // The check brings pages from the disk into the cache, where readers may find them first.
         segment.distrustOffsets()
         source = SegmentSource(log, index)
         offsets = source.offsets
         health = segment.health
-        cutCount = log.cutCount
+        cutCount = log.truncationState.count
         isCompacted = log.configuration.cleanupPolicy.contains(.compact)
         indexInterval = log.configuration.indexIntervalByteCount
-        lacksHistory = log.lacksRecords || log.hasDoubtfulProducers
+        lacksHistory = log.repairs.lacksRecords || log.repairs.hasDoubtfulProducers
     }
 
     /// The size of the batches to verify.
@@ -71,6 +77,7 @@ public final class SegmentCheck: @unchecked Sendable {
     /// Reads the files, and waits for the disk.
     /// - Parameter pause: is called after each read with its size and the least pause; false cancels.
     public func run(pause: @escaping (_ byteCount: Int, _ nanoseconds: UInt64) -> Bool) {
+        guard tailJob?.finish() == nil else { return }
         do { outcome = .success(try examine(pause)) } catch { outcome = .failure(error) }
     }
 
@@ -159,7 +166,7 @@ public final class SegmentCheck: @unchecked Sendable {
         let found: Findings
         do { found = try outcome.get() } catch { throw LogError(reading: error) }
         // Compaction may have replaced the earlier segments that the transactions were read from.
-        if found.defect != nil, log.cutCount != cutCount { return false }
+        if found.defect != nil, log.truncationState.count != cutCount { return false }
         // Scans skip the faults in this order.
         invariant(
             zip(found.faults, found.faults.dropFirst()).allSatisfy {
@@ -172,8 +179,8 @@ public final class SegmentCheck: @unchecked Sendable {
         segment.health.hasForeignEpochs = found.wrongEpochCount > 1
         if !found.faults.isEmpty || found.defect != nil {
             segment.distrustOffsets()
-            log.readPositions.removeAll()
-            if !log.integrity.isRepairing { log.cancelCleaning() }
+            log.segments.readPositions.removeAll()
+            if !log.integrity.isRepairing { log.cleaning.cancelRound() }
             log.place.onSuspicion?()
         } else {
             segment.health.digests = found.digests
@@ -211,12 +218,12 @@ struct SegmentSource {
 
     init(_ log: PartitionLog, _ index: Int) {
         let segment = log.segments[index]
-        place = LogPlace(directory: log.directory, path: log.path)
+        place = log.place.copy()
         offsets = segment.baseOffset..<log.endOffset(ofSegment: index)
-        byteCount = log.writtenEnd(of: segment)
+        byteCount = segment.byteCount
         epochs = EpochCheck(log)
         history = TransactionHistory(of: log, beforeSegment: index)
-        openedFile = segment.openedFile
+        openedFile = segment.files.openedFile
         sealedByteCount = segment.isSealed ? byteCount : nil
         timeSource = log.lane.scanContext.timeSource
     }

@@ -24,8 +24,6 @@ struct SegmentHealth {
     var isSuspect = false
     /// Nil while the indexes, and with them the largest timestamp, are not known to be right.
     var digests: IndexDigests?
-    /// A bit for each index that has matched its digest since it was last read from the disk.
-    var verifiedIndexes: UInt8 = 0
     /// Whether Kafka's compaction may have removed the last batches. That of dmq never does.
     var mayEndEarly = false
     /// Whether many batches have other leader epochs than the log lists, as in a log from another cluster.
@@ -57,7 +55,7 @@ struct EpochCheck: Sendable {
 
     init(_ log: PartitionLog) {
         epochs = log.leaderEpochs
-        purgedEndOffset = log.purgedEndOffset
+        purgedEndOffset = log.compaction.purgedEndOffset
     }
 
     func epoch(at offset: Offset) -> LeaderEpoch? { epochs.epoch(for: offset) }

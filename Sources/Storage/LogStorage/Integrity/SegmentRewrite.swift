@@ -77,7 +77,7 @@ public final class SegmentRewrite: @unchecked Sendable {
         // Journals and recovery rely on the positions in the files above the recovery point.
         invariant(
             index < log.segments.count - 1
-                && log.endOffset(ofSegment: index) <= log.checkpointedRecoveryPoint,
+                && log.endOffset(ofSegment: index) <= log.checkpoints.recoveryPoint,
             "a rewrite of \(log.segments[index].filePath) above the recovery point")
         self.mayGiveUp = mayGiveUp
         space = RepairSpace(log.directory, log.configuration)
@@ -92,7 +92,7 @@ public final class SegmentRewrite: @unchecked Sendable {
         keepsLogFile =
             missing.isEmpty && known.faults.isEmpty && known.defect?.path != log.segments[index].filePath
         mayKeepTransactions =
-            log.owedRepairs == RepairLeftovers() && known.defect == nil
+            log.repairs.owedRepairs == RepairLeftovers() && known.defect == nil
             && !log.configuration.cleanupPolicy.contains(.compact)
         trace = TransactionTrace(logStartOffset: source.history.logStartOffset)
         nextOffset = source.offsets.lowerBound

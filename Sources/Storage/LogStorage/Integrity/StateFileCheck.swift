@@ -7,11 +7,12 @@ public enum StateFileCheck {
     /// Starts the check as file work of the log.
     /// - Parameter then: is called on the lane when the check has ended.
     public static func start(of log: PartitionLog, then: @escaping () -> Void) {
-        guard (try? log.checkUsable()) != nil, log.pendingCreation == nil, !log.isLeavingLane else {
+        guard (try? log.checkUsable()) != nil, !log.state.isUnsaved, !log.writer.owesSteps,
+            !log.isLeavingLane else {
             return then()
         }
-        guard !log.hasFileWork else { return log.afterFileWork { start(of: log, then: then) } }
-        let (epochs, topicID, purged) = (log.leaderEpochs, log.topicID, log.purgedEndOffset)
+        guard !log.fileWork.hasJobs else { return log.fileWork.after { start(of: log, then: then) } }
+        let (epochs, topicID, purged) = (log.leaderEpochs, log.topicID, log.compaction.purgedEndOffset)
         let newest = log.snapshots.newestOffset
         let hasNewest = Locked(true)
         let work = { @Sendable (place: LogPlace) in
@@ -23,11 +24,11 @@ public enum StateFileCheck {
             hasNewest.withLock { $0 = intact.contains(newest) }
         }
         // The job logs its failure.
-        try? log.startFileWork("check of state files", work) { error in
+        try? log.fileWork.start("check of state files", work) { error in
             if error == nil { log.leaderEpochs.noteWritten(epochs) }
             if !hasNewest.withLock({ $0 }), log.snapshots.newestOffset == newest {
                 log.snapshots.forgetNewest()
-                log.isUntouched = false
+                log.handle(.changeBegan)
             }
             then()
         }

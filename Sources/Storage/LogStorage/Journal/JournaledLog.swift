@@ -13,7 +13,7 @@ final class JournaledLog {
     let partition: TopicPartition
     let topicID: TopicID
     /// Cleared when the log is closed. Not weak, which would slow down every append.
-    unowned(unsafe) var commit: GroupCommit?
+    unowned var durability: LogDurability?
 
     /// The frame with the log's newest entry; 0 if it has no entry, or all are void.
     private(set) var lastSequence: UInt64 = 0
@@ -93,7 +93,7 @@ final class JournaledLog {
         // A truncation may have voided the entry, and given its offsets to other records.
         guard lastSequence > 0, sequence >= firstSequence else { return }
         if unsyncedByteCount >= journal.shared.options.writeBackByteCount { syncSegment() }
-        commit?.noteJournaled(through: endOffset)
+        durability?.noteJournaled(through: endOffset)
     }
 
     /// The log syncs its segment for `byteCount` bytes that the journal does not have.
@@ -119,7 +119,7 @@ final class JournaledLog {
     func beginCheckpoint() { checkpointOffset = endOffset }
 
     func syncSegment() {
-        if commit?.syncInBackground() == true { unsyncedByteCount = 0 }
+        if durability?.syncInBackground() == true { unsyncedByteCount = 0 }
     }
 
     /// A sync has completed, and the log's segments are durable below `offset`.

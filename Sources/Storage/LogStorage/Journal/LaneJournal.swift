@@ -16,7 +16,7 @@ final class LaneJournal {
     let member: JournalMember
     /// Whether this lane reports the journal's figures, so that sums over all lanes count them once.
     let isReporter: Bool
-    let watchers = JournalWatchers()
+    let watchers = Watchers()
     let tails: TailSchedule
     /// Whether all staged entries allow a delay; see `AppendOptions.mayDelaySync`.
     var mayDelay = true
@@ -29,6 +29,8 @@ final class LaneJournal {
     private var waiters = Backlog<Waiter>()
     /// The logs whose revocations are not durable yet.
     private var revoking: [JournaledLog] = []
+    /// Their partitions, because each new log that waits for one asks in each turn.
+    private var revokingPartitions: Set<TopicPartition> = []
     /// This lane's part of the checkpoint's current group.
     private var syncing: [JournaledLog] = []
     private var isClosed = false
@@ -101,12 +103,13 @@ final class LaneJournal {
     /// Voids the entries of a log.
     func revoke(_ log: JournaledLog) {
         revoking.append(log)
+        revokingPartitions.insert(log.partition)
         log.revocationSequence = shared.revoke(log)
         advance()
     }
 
     /// Whether a replay could still touch a new log of `partition`.
-    func isRevoking(_ partition: TopicPartition) -> Bool { revoking.contains { $0.partition == partition } }
+    func isRevoking(_ partition: TopicPartition) -> Bool { revokingPartitions.contains(partition) }
 
     private func finishRevocations() {
         revoking.removeAll { log in
@@ -116,6 +119,7 @@ final class LaneJournal {
             if isDone { log.forgetEntries() }
             return isDone
         }
+        revokingPartitions = Set(revoking.lazy.map(\.partition))
     }
 
     // MARK: Checkpoints
@@ -123,7 +127,7 @@ final class LaneJournal {
     /// Continues the syncs of a checkpoint, and the operations that watch the journal.
     func advance() {
         if let failure = directory.failure {
-            while let waiter = waiters.removeFirst() { waiter.log.commit?.noteJournalFailure(failure) }
+            while let waiter = waiters.removeFirst() { waiter.log.durability?.noteJournalFailure(failure) }
             return watchers.check(hasFailed: true)
         }
         if !syncing.isEmpty {
@@ -133,7 +137,7 @@ final class LaneJournal {
         watchers.check(hasFailed: false)
     }
 
-    /// See `LogLane.writeDueTails`.
+    /// See `TailSchedule.writeDue`.
     func writeDueTails(now: UInt64) -> UInt64? {
         if tails.retryTime ?? .max <= now { retry() }
         return tails.writeDue(now: now)

@@ -20,15 +20,15 @@ extension LogManager {
     /// Stops the journal entries and the background work of a log. Appends and reads go on.
     public func beginLeavingLane(_ partition: TopicPartition) {
         guard let log = logs[partition] else { return }
-        log.isLeavingLane = true
-        log.commit.journaled?.isSuspended = true
-        log.cancelCleaning()
+        log.fileWorkState.isLeavingLane = true
+        log.writer.durability.journaled?.isSuspended = true
+        log.cleaning.cancelRound()
     }
 
     /// The log stays on this lane after all.
     public func cancelLeavingLane(_ partition: TopicPartition) {
-        logs[partition]?.isLeavingLane = false
-        logs[partition]?.commit.journaled?.isSuspended = false
+        logs[partition]?.fileWorkState.isLeavingLane = false
+        logs[partition]?.writer.durability.journaled?.isSuspended = false
     }
 
     /// Takes the next step to make a partition independent of this lane. Does not block.
@@ -37,27 +37,35 @@ extension LogManager {
         // The partition may have got a new log since the last call.
         beginLeavingLane(partition)
         if let log = logs[partition] {
-            guard log.advanceLeavingJournal(), log.fileWork.isIdle,
-                log.commit.requestAge < Self.overdueNanoseconds
+            guard hasLeftJournal(log), log.fileWork.isIdle,
+                log.writer.requestAge < Self.overdueNanoseconds
             else { return false }
         }
-        return !deletions.contains(partition) && cleaner?.isBusy(with: partition) != true
-            && !lane.journals.contains { $0.directory.failure == nil && $0.isRevoking(partition) }
+        return creations.isNameFree(of: partition) && !creations.isSearching(partition)
+            && cleaner?.isBusy(with: partition) != true
+    }
+
+    /// - Returns: whether the journal has no live entries of the log, or nothing is written any more.
+    private func hasLeftJournal(_ log: PartitionLog) -> Bool {
+        guard let journaled = log.writer.durability.journaled else { return true }
+        guard log.directory.failure != nil else { return journaled.leave() }
+        // Has the journal fail the appends that wait for it. It keeps the entries for the next start.
+        journaled.journal.advance()
+        return true
     }
 
     /// Whether the partition's log, if it has one, has no write or sync in flight or due.
-    public func isAtRest(_ partition: TopicPartition) -> Bool { logs[partition]?.commit.isAtRest ?? true }
+    public func isAtRest(_ partition: TopicPartition) -> Bool { logs[partition]?.writer.isAtRest ?? true }
 
     /// Takes a log out of this lane. `prepareToLeaveLane` and `isAtRest` must have returned true in this
     /// turn.
     public func detach(_ partition: TopicPartition) -> DetachedLog? {
         guard let log = logs[partition] else { return nil }
-        invariant(log.isLeavingLane && log.commit.isAtRest, "\(partition) leaves its lane unprepared")
+        invariant(log.isLeavingLane && log.writer.isAtRest, "\(partition) leaves its lane unprepared")
         unregister(partition)
-        log.commit.abandon()
+        log.writer.close()
         lane.forget(log)
-        log.recoveryPointKeeper = nil
-        log.fileWork.worker = nil
+        log.fileWorkState.worker = nil
         return DetachedLog(log: log, opened: store.opened(log.directory))
     }
 

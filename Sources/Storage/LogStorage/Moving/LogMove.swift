@@ -21,11 +21,60 @@ public final class LogMove: @unchecked Sendable {
     public let future: PartitionLog
     let target: OpenedDirectory
 
-    init(of source: PartitionLog, to target: OpenedDirectory, future: PartitionLog) {
-        self.source = source
-        self.target = target
-        self.future = future
+    /// The path of the copy, which a job changes at the end.
+    let folder: Locked<String>
+    /// Whether the copy was synced once, and whether the target's checkpoints list it.
+    var (hasSyncedCopy, isCheckpointed) = (false, false)
+    private var hasBegun = false
+    /// The loads from the disk since the last slice.
+    private var loadCount = 0
+
+    init(of source: PartitionLog, to target: OpenedDirectory, id: (UInt64, UInt64), worker: FileWorker) {
+        let name = LogLayout.directoryName(source.partition, .future, id: id)
+        let path = LogLayout.path(target.directory.path, name)
+        var settings = source.configuration
+        // The copy must accept every batch of the source, even those written under other settings.
+        settings.maximumBatchByteCount = Int(Int32.max)
+        settings.segmentMilliseconds = .max
+        (self.source, self.target, folder) = (source, target, Locked(path))
+        future = PartitionLog(
+            .planned(at: path, source.partition, source.topicID, settings, in: target, source.lane),
+            lane: source.lane)
+        future.fileWorkState.worker = worker
+        // Pause compaction. It could remove a tombstone before it is copied, and the copy would keep the key.
+        source.cleaning.cancelRound()
+        source.cleaning.copyInProgress = CopyInProgress()
     }
+
+    func makeCreationStep() -> CreationStep {
+        let (directory, sourcePlace, topicID) = (target.directory, source.place.copy(), source.topicID)
+        let opening = LogOpening(partition: partition, path: future.path, configuration: future.configuration)
+        let final = FoundLog(partition, in: target).path
+        return CreationStep { context in
+            // Not an `IOError`, which would take the directory offline.
+            if try directory.fileSystem.attributes(of: final) != nil {
+                throw LogError.io(IOError(.rename, final, .alreadyExists))
+            }
+            // A log that was opened without the cluster's metadata does not know its ID.
+            let topicID = try topicID ?? PartitionMetadata.read(ofLog: sourcePlace.path, sourcePlace.fileSystem)?.topicID
+            var recovered = try PartitionLog.recover(opening, in: directory, context)
+            try recovered.identify(nil, orWrite: topicID)
+            return recovered
+        } onUnused: { log, _ in
+            log.abandon()
+        }
+    }
+
+    /// Closes the copy, and lets the source go on as before.
+    /// - Returns: the job that may still change the copy's files.
+    func abandon() -> OnceJob? {
+        (source.cleaning.copyInProgress, source.fileWorkState.isHandingOver) = (nil, false)
+        future.abandon()
+        return future.writer.abandonedJob
+    }
+
+    /// Whether the source takes no changes, because the move is about to end.
+    public var isHandingOver: Bool { source.fileWorkState.isHandingOver }
 
     public var partition: TopicPartition { source.partition }
     public var targetPath: String { target.directory.path }
@@ -34,42 +83,69 @@ public final class LogMove: @unchecked Sendable {
 
     /// The file range of the next batches to copy; nil if all written batches are copied.
     /// - Parameter maximumByteCount: limits the size of the range, but it always has at least one batch.
+    /// - Throws: an error for `wait`, if the lane would have to wait for a disk.
     public func nextSlice(maximumByteCount: Int) throws(LogError) -> LogSlice? {
-        try followTruncation()
-        if future.logEndOffset < source.logStartOffset {
-            // Retention has deleted records that were not copied yet: restart the copy.
-            try begin()
+        try future.checkUsable()
+        if future.writer.executor.mayBlock { source.fileWork.finish() }
+        // A swap of compacted segments cannot be cancelled, so it has to end first. And batches are read no
+        // faster than the copy writes them.
+        guard hasBegun || !source.fileWork.hasJobs, future.writer.executor.mayBlock || isCopyReady else {
+            throw .awaitsFileWork(path: future.path)
         }
+        try followTruncation()
+        // Retention may have deleted records that were not copied yet.
+        if !hasBegun || future.logEndOffset < source.logStartOffset { try begin() }
         // The log start offset may lie inside the first batch; that batch is copied whole.
-        return try source.read(
-            from: max(future.logEndOffset, source.logStartOffset), maximumByteCount: maximumByteCount,
-            limit: .logEnd
+        let slice = try read(from: max(future.logEndOffset, source.logStartOffset), maximumByteCount)
+        loadCount = 0
+        return slice
+    }
+
+    private var isCopyReady: Bool { future.writer.isIdle || future.writer.state == .stalled }
+
+    private func read(from offset: Offset, _ byteCount: Int) throws(LogError) -> LogSlice? {
+        try source.read(
+            from: offset, maximumByteCount: byteCount, limit: .logEnd,
+            access: source.fileWork.access(afterLoads: loadCount)
         ).slice
+    }
+
+    /// Calls `then` when the call that has thrown `error` can be repeated.
+    /// - Returns: false if that is of no use.
+    public func wait(after error: LogError, then: @escaping () -> Void) -> Bool {
+        switch error {
+        case .notInMemory(let read):
+            loadCount += 1
+            source.fileWork.load(read, then: then)
+        case .awaitsFileWork: future.whenSettled { [source] in source.fileWork.after(then) }
+        default: return false
+        }
+        return true
     }
 
     /// Whether the source log was truncated since the last call of `nextSlice`. If so, the batches that call
     /// returned must be discarded, and an error from reading them can be ignored.
-    public var isSliceStale: Bool { source.copyInProgress?.truncatedOffset != nil }
+    public var isSliceStale: Bool { source.cleaning.copyInProgress?.truncatedOffset != nil }
 
     /// Applies a truncation of the source log to the copy.
     private func followTruncation() throws(LogError) {
-        guard let offset = source.copyInProgress?.truncatedOffset else { return }
+        guard let offset = source.cleaning.copyInProgress?.truncatedOffset else { return }
         if offset > future.logStartOffset {
-            try future.truncate(to: offset, because: .otherCopy)
+            try future.truncation.begin(to: offset, because: .otherCopy)
         } else {
-            try future.truncateFullyAndStart(at: .zero, because: .otherCopy)
-            try begin()
+            try future.truncation.beginRestart(at: .zero, because: .otherCopy)
+            hasBegun = false
         }
-        source.copyInProgress?.truncatedOffset = nil
+        source.cleaning.copyInProgress?.truncatedOffset = nil
     }
 
     /// Restarts the copy, empty, at the base offset of the source's first batch.
-    func begin() throws(LogError) {
-        let first = try source.read(from: source.logStartOffset, maximumByteCount: 1, limit: .logEnd)
-        let start = first.slice?.firstOffset ?? source.writtenEndOffset
+    private func begin() throws(LogError) {
+        let start = try read(from: source.logStartOffset, 1)?.firstOffset ?? source.writtenEndOffset
         if future.logEndOffset != start || future.logStartOffset != start {
-            try future.truncateFullyAndStart(at: start, because: .otherCopy)
+            try future.truncation.beginRestart(at: start, because: .otherCopy)
         }
+        hasBegun = true
     }
 
     /// Appends to the copy the batches that `nextSlice` has selected. Ignores them if the source log was
@@ -85,21 +161,6 @@ public final class LogMove: @unchecked Sendable {
         guard let slice = try nextSlice(maximumByteCount: maximumByteCount) else { return true }
         return slice.nextOffset >= source.writtenEndOffset
     }
-
-    /// Copies the remaining batches and syncs both logs, blocking the lane.
-    /// - Returns: false if records were appended to the source meanwhile.
-    func finishCopying() throws(LogError) -> Bool {
-        try source.syncNow()
-        while let slice = try nextSlice(maximumByteCount: Self.restByteCount) {
-            try append(try Self.bytes(of: slice))
-            try future.syncNow()
-        }
-        try future.syncNow()
-        let end = source.logEndOffset
-        return source.syncedEndOffset == end && future.syncedEndOffset == end
-    }
-
-    private static let restByteCount = 1 << 20
 
     /// Reads a range of a segment file into memory. May run on any thread.
     public static func bytes(of slice: LogSlice) throws(LogError) -> BufferSlice {

@@ -9,7 +9,7 @@ final class FileCache {
     /// A log's place in the cache.
     final class Entry {
         /// Cleared by `remove`. Not weak, which would slow down every append.
-        fileprivate(set) unowned(unsafe) var log: PartitionLog?
+        fileprivate(set) unowned var log: PartitionLog?
         /// The log's claims at the last look. It may have fewer by now.
         fileprivate var claimCount = 0
         fileprivate var isListed = false
@@ -61,7 +61,7 @@ final class FileCache {
         guard let entry = log.place.cacheEntry else { return }
         update(entry)
         if entry.claimCount > Self.searchClaimCount, budget.exceeds(.closing) {
-            log.closeSealedSegments { $0.baseOffset != baseOffset }
+            log.files.closeSealedSegments { $0.baseOffset != baseOffset }
             recount(entry)
         }
         trim(sparing: log)
@@ -126,9 +126,9 @@ final class FileCache {
     private func visit(_ entry: Entry, startsSyncs: Bool) -> Bool {
         guard let log = entry.log else { return true }
         let before = entry.claimCount
-        log.closeSealedSegments { !exchange(&$0.wasUsed, with: false) }
-        let wasUsed = exchange(&log.segments.active.wasUsed, with: false)
-        let awaitsSync = !wasUsed && log.closeActiveSegment(startsSyncs: startsSyncs)
+        log.files.closeSealedSegments { !exchange(&$0.files.wasUsed, with: false) }
+        let wasUsed = exchange(&log.segments.active.files.wasUsed, with: false)
+        let awaitsSync = !wasUsed && log.files.closeActiveSegment(startsSyncs: startsSyncs)
         if awaitsSync { syncing.append(entry) } else { entry.isListed = false }
         update(entry)
         return wasUsed || awaitsSync || entry.claimCount < before

@@ -13,7 +13,7 @@ final class FileClaim: @unchecked Sendable {
         self.baseOffset = baseOffset
         place.claims.withLock { $0.append(baseOffset) }
         place.directory.fileBudget.add(1)
-        if let log = place.cacheEntry?.log { log.commit.disk.files.noteOpened(baseOffset, of: log) }
+        if let log = place.cacheEntry?.log { log.writer.disk.files.noteOpened(baseOffset, of: log) }
     }
 
     deinit {

@@ -16,6 +16,17 @@ struct ProducerSnapshots {
     /// Has the next checkpoint write a snapshot, because the newest one is damaged or about to be removed.
     mutating func forgetNewest() { newestOffset = nil }
 
+    /// Encodes the state of a log that ends at `offset`. Nil if that has a snapshot.
+    func draft(of producers: ProducerStates, at offset: Offset, in place: LogPlace, suffix: String = "")
+        -> SnapshotDraft?
+    {
+        guard newestOffset != offset else { return nil }
+        invariant(
+            producers.mapEndOffset <= offset,
+            "the producer state ends at \(producers.mapEndOffset), the log at \(offset)")
+        return SnapshotDraft(of: producers, at: offset, in: place, suffix: suffix)
+    }
+
     /// Records that a producer snapshot was written at `offset`. Marks the previous snapshot for removal, so
     /// that snapshots do not pile up. A snapshot at a segment's base offset is kept, because truncations need
     /// it.
@@ -34,12 +45,11 @@ struct ProducerSnapshots {
         if let newest = newestOffset, newest > offset { newestOffset = nil }
     }
 
-    /// Gives a written draft its final name, unless a roll has written a newer snapshot meanwhile.
-    mutating func install(_ draft: SnapshotDraft, in place: LogPlace, _ segments: SegmentList) throws(IOError)
-    {
-        guard newestOffset ?? Offset(-1) < draft.offset else { return draft.discard() }
-        try place.fileSystem.rename(draft.path, to: place.filePath(.producerSnapshot, draft.offset))
-        noteWritten(at: draft.offset, segments)
+    /// Records that a checkpoint's snapshot has got its name. A roll may have written a newer one meanwhile.
+    mutating func noteInstalled(at offset: Offset, _ segments: SegmentList) {
+        if newestOffset ?? Offset(-1) < offset { return noteWritten(at: offset, segments) }
+        if let index = segments.floorIndex(offset), segments[index].baseOffset == offset { return }
+        if newestOffset != offset { superseded.append(offset) }
     }
 
     mutating func takeSuperseded() -> [Offset] { exchange(&superseded, with: []) }
@@ -49,8 +59,8 @@ struct ProducerSnapshots {
 
 /// An encoded producer snapshot, which any thread can write.
 struct SnapshotDraft {
-    fileprivate let offset: Offset
-    fileprivate let path: String
+    let offset: Offset
+    private let path: String
     private let bytes: [UInt8]
     private let fileSystem: any FileSystem
 
@@ -67,6 +77,11 @@ struct SnapshotDraft {
         if try file.byteCount() > 0 { try file.truncate(to: 0) }
         try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
         if sync { try file.sync(.data) }
+    }
+
+    /// Gives the temporary file its final name.
+    func install(in place: LogPlace) throws(IOError) {
+        try fileSystem.rename(path, to: place.filePath(.producerSnapshot, offset))
     }
 
     /// Removes the temporary file. If that fails, the next recovery removes it.

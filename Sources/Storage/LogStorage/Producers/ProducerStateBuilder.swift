@@ -112,7 +112,12 @@ struct ProducerStateBuilder {
             from > segment.baseOffset ? try segment.offsetIndex().floor(offset: from)?.position ?? 0 : 0
         let file = try segment.fileForReading()
         let isRebuilt = rebuildFrom != nil
-        if isRebuilt, segment.isSealed { segment.reopenTransactionIndex() }
+        if isRebuilt, segment.isSealed {
+            // Recovery adds the entries that are missing, and seals the index again.
+            segment.files.openedTransactions = .openForAppend(
+                at: .log(place, .transactionIndex, segment.baseOffset), baseOffset: segment.baseOffset,
+                place.fileSystem)
+        }
         let unchecked = segment.uncheckedBytes.bounds
         var scanner = try segment.scanner(
             from: floor, to: segment.byteCount,
@@ -140,28 +145,28 @@ struct ProducerStateBuilder {
                 continue
             }
             // Add an abort to the transaction index only if the segment was rescanned and the index lacks it.
-            let indexEnd = try isRebuilt ? segment.transactionIndex.lastEntry()?.lastOffset : nil
+            let indexEnd = try isRebuilt ? segment.files.transactions.lastEntry()?.lastOffset : nil
             let isMissing =
                 rebuildFrom.map { header.baseOffset >= $0 } ?? false
                 && header.baseOffset > indexEnd ?? Offset(-1)
             let time = context.appendTime(of: header)
             try producers.takeMarker(marker, header, at: time) { aborted throws(IOError) in
-                if isMissing { try segment.transactionIndex.append(aborted) }
+                if isMissing { try segment.files.transactions.append(aborted) }
             }
         }
         guard isRebuilt, segment.isSealed else { return }
         segment.extendDigests()
-        try segment.transactionIndex.seal()
+        try segment.files.transactions.seal()
     }
 }
 
 extension ProducerStates {
     /// Applies a commit or abort marker to the producer state.
     /// - Parameter index: receives an aborted transaction, for the transaction index.
-    mutating func takeMarker(
+    mutating func takeMarker<Failure>(
         _ marker: TransactionMarker, _ header: RecordBatchHeader, at time: Timestamp,
-        index: (AbortedTransaction) throws(IOError) -> Void
-    ) throws(IOError) {
+        index: (AbortedTransaction) throws(Failure) -> Void
+    ) throws(Failure) {
         guard
             let completed = complete(
                 header, isAbort: marker.isAbort, coordinatorEpoch: marker.coordinatorEpoch, at: time)

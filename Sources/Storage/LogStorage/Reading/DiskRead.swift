@@ -38,8 +38,8 @@ public struct DiskAccess: Sendable {
 /// Work for another thread that brings parts of a log into the page cache, so that a read can be repeated
 /// without waiting. Call `begin` on the log's lane, `run` on any thread, then `finish` on the lane.
 ///
-/// It changes no file, and passes nothing but the page cache to the lane. The log may therefore be truncated,
-/// compacted or deleted meanwhile.
+/// It passes nothing but the page cache to the lane, and changes no file unless it waits for an
+/// `IndexRebuild`. The log may therefore be truncated, compacted or deleted meanwhile.
 public final class DiskRead: @unchecked Sendable {
     // @unchecked: `run` uses only `steps` and `directory`, which never change; segments are used on the lane.
 
@@ -50,6 +50,8 @@ public final class DiskRead: @unchecked Sendable {
         case open(path: String, byteCount: Int64)
         /// Opens an index and loads its first and last entry, which are checked when the lane opens it.
         case openIndex(path: String)
+        /// Does file work of the log ahead of its turn, or waits for it.
+        case finish(OnceJob)
     }
 
     /// What `run` has achieved.
@@ -72,6 +74,8 @@ public final class DiskRead: @unchecked Sendable {
     /// The records that the steps load.
     private let range: Range<Int64>
 
+    private var rebuild: IndexRebuild?
+
     /// Enough for the first or last entry of any index.
     private static let entryByteCount: Int64 = 64
 
@@ -81,6 +85,11 @@ public final class DiskRead: @unchecked Sendable {
         self.segments = segments
         self.part = part
         range = 0..<0
+    }
+
+    convenience init(awaiting rebuild: IndexRebuild, of segment: LogSegment) {
+        self.init([.finish(rebuild.job)], for: .files, of: [segment])
+        self.rebuild = rebuild
     }
 
     /// - Parameter dropped: ranges to remove from the page cache first.
@@ -99,7 +108,7 @@ public final class DiskRead: @unchecked Sendable {
 
     /// Records that the load is under way, so that its bytes count as those of a backfill.
     public func begin(_ access: DiskAccess) {
-        if part != nil { for segment in segments { segment.health.verifiedIndexes = 0 } }
+        if part != nil { for segment in segments { segment.files.verifiedIndexes = 0 } }
         if range.isEmpty { return }
         segments[0].distrustOffsets(from: range.lowerBound)
         let backfill = segments[0].cache.backfill ?? Backfill()
@@ -109,6 +118,7 @@ public final class DiskRead: @unchecked Sendable {
 
     /// Records that the lane may use the files that `run` has opened.
     public func finish(_ outcome: Outcome, _ access: DiskAccess) {
+        rebuild?.finish()
         if let (name, _) = outcome.failure.flatMap({ LogError.io($0).damagedFile }),
             let segment = segments.first(where: { $0.baseOffset == name.baseOffset }),
             !segment.health.faults.contains(where: { $0.positions.overlaps(range) })
@@ -144,6 +154,13 @@ public final class DiskRead: @unchecked Sendable {
         case .drop(let file, let range):
             file.advise(.dontNeed, range)
             return nil
+        case .finish(let job):
+            switch job.finish() {
+            case nil: return nil
+            case .io(let error): throw error
+            case .corrupt(let path, _, _): throw IOError(.read, path, .inputOutput)
+            default: throw IOError(.open, directory.path, .tooManyOpenFiles)
+            }
         case .open(let path, let byteCount):
             guard let file = try open(path) else { return nil }
             return (file, [0..<min(byteCount, try file.byteCount())])

@@ -2,15 +2,35 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// Searches the written batches of one segment. Fetches do without it, because it retains what it reads.
+/// The position and the base offset of a batch.
+struct LocatedBatch {
+    let position: Int64
+    let baseOffset: Offset
+}
+
+/// Searches the written batches of one segment.
 struct SegmentReader {
     let segment: LogSegment
-    let endPosition: Int64
     let context: ScanContext
     let access: DiskAccess
 
     func scanner(from position: Int64) throws(LogError) -> BatchScanner {
-        try segment.scanner(from: position, to: endPosition, buffer: context.buffer, access)
+        try segment.scanner(from: position, to: segment.byteCount, buffer: context.buffer, access)
+    }
+
+    /// The first batch whose last offset is at least `offset`; nil if there is none before the position
+    /// `end`.
+    @inline(__always)
+    func locate(_ offset: Offset, before end: Int64) throws(LogError) -> LocatedBatch? {
+        let floor = try segment.offsetIndex(near: offset, access).floor(offset: offset)?.position ?? 0
+        var scanner = try segment.scanner(from: floor, to: end, buffer: context.buffer, access)
+        while true {
+            let position = scanner.position
+            guard let header = try scanner.next() else { return nil }
+            if header.lastOffset >= offset {
+                return LocatedBatch(position: position, baseOffset: header.baseOffset)
+            }
+        }
     }
 
     /// The first record from `logStartOffset` on with a timestamp of at least `timestamp`.

@@ -24,7 +24,36 @@ struct FoundLog: Sendable {
     var isLost = false
 }
 
+extension FoundLog {
+    /// The place of a partition's log in a log directory, whether it is there or not.
+    init(_ partition: TopicPartition, in opened: OpenedDirectory) {
+        let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
+        self.init(partition: partition, path: path, opened: opened)
+    }
+}
+
 extension LogStore {
+    /// The online log directories in which a partition without a log may have a folder. Asks no disk.
+    func unopenedDirectories(of partition: TopicPartition) -> [OpenedDirectory] {
+        onlineDirectories.filter { $0.mayHaveUnopenedFolder(of: partition) }
+    }
+
+    /// Creates the files of a log, or recovers a folder with the same topic ID. Runs on any thread.
+    func openLog(_ found: FoundLog, topicID: TopicID?, _ settings: LogConfiguration, _ context: ScanContext)
+        throws(LogError) -> RecoveredPartition
+    {
+        let directory = found.opened.directory
+        return try directory.writing {
+            let isPresent = try directory.fileSystem.attributes(of: found.path) != nil
+            let metadata = isPresent ? try takeUp(found, for: topicID) : nil
+            // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
+            if metadata == nil { try found.opened.checkpoints.removeDurably([found.partition]) }
+            var recovered = try recoverLog(found, settings, context)
+            try recovered.identify(metadata, orWrite: topicID)
+            return recovered
+        }
+    }
+
     /// The online log directory that holds a log of `partition`, or nil if there is none.
     public func directory(holding partition: TopicPartition) -> OpenedDirectory? {
         onlineDirectories.first { opened in
@@ -41,7 +70,7 @@ extension LogStore {
 
     /// Reads `partition.metadata` of an existing directory before a new log reuses it. If the topic ID
     /// differs from `topicID`, renames the directory to `-stray` and returns nil.
-    func takeUp(_ found: FoundLog, for topicID: TopicID?) throws -> PartitionMetadata? {
+    private func takeUp(_ found: FoundLog, for topicID: TopicID?) throws -> PartitionMetadata? {
         let metadata = try PartitionMetadata.read(ofLog: found.path, found.opened.directory.fileSystem)
         guard let metadata, let topicID, metadata.topicID != topicID else { return metadata }
         let (high, low) = SystemRandom.identifier()
@@ -138,6 +167,7 @@ extension LogStore {
         let names = try directory.fileSystem.openDirectory(directory.path)
         try directory.fileSystem.rename(found.path, to: LogLayout.path(directory.path, name))
         directory.strays.noteAdded()
+        found.opened.noteOpened(found.partition)
         try names.sync()
     }
 }

@@ -9,7 +9,7 @@ extension LogRecovery {
         _ segment: LogSegment, at position: Int64, _ facts: TailRecovery.Facts, _ defect: String
     ) throws {
         invariant(!facts.isBelowRecoveryPoint, "recovery cuts synced records off \(segment.filePath)")
-        let (file, base) = (try segment.file(), segment.baseOffset)
+        let (file, base) = (try segment.files.file(), segment.baseOffset)
         let tail = try CutTail(
             of: file, segment: base, from: OffsetPosition(offset: log.logEndOffset, position: position))
         let cutByteCount = try file.byteCount() - position
@@ -31,7 +31,7 @@ extension LogRecovery {
         guard tail.isUnreadable else { return try removal.cut(file, of: base, at: position, end: tail.end) }
         guard opening.isRepairable else { throw IOError(.read, file.path, .inputOutput) }
         try removal.cutUnreadable(file, of: base, at: position)
-        _ = try segment.reopenForWriting()
+        _ = try editor(segment).reopenForWriting()
     }
 
     private func reasonForGap(at position: Int64, _ facts: TailRecovery.Facts) -> RemovalReason {

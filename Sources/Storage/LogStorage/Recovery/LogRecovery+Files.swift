@@ -71,8 +71,7 @@ extension LogRecovery {
         guard file.kind == .timeIndex, file.suffix == .deleted, audit.inventory != nil, let firstSegment,
             file.baseOffset < firstSegment, firstSegment > opening.logStartOffset ?? .zero
         else { return false }
-        let segment = LogSegment(
-            baseOffset: file.baseOffset, place: place, byteCount: 0, isSealed: true, createdMilliseconds: 0)
+        let segment = SegmentFiles(place, file.baseOffset, .sealed)
         log.deletedFiles.add(segment, dueMilliseconds: 0, unrecordedEnd: firstSegment)
         return true
     }

@@ -38,6 +38,8 @@ struct LogRecovery {
 
     var fileSystem: any FileSystem { place.fileSystem }
 
+    func editor(_ segment: LogSegment) -> SegmentEditor { SegmentEditor(segment, opening.configuration) }
+
     mutating func run() throws -> RecoveredLog {
         guard try fileSystem.attributes(of: place.path) != nil else {
             return try begin(PendingLogCreation(number: try place.directory.createChild(place.path)))
@@ -93,10 +95,9 @@ struct LogRecovery {
 
     private mutating func addSegment(at baseOffset: Offset) throws {
         let names = try names()
-        let segment = try LogSegment.create(
-            baseOffset: baseOffset, place: place, configuration: opening.configuration, now: context.now,
-            jitter: 0)
-        try segment.file().sync(.data)
+        let segment = LogSegment(
+            empty: try SegmentFiles.create(place, baseOffset, opening.configuration).files, now: context.now)
+        try segment.files.file().sync(.data)
         try names.sync()
         log.segments.append(segment)
         log.logEndOffset = baseOffset
@@ -156,7 +157,7 @@ struct LogRecovery {
             throw IOError(.stat, place.filePath(.log, base), .noSuchFile)
         }
         return LogSegment(
-            baseOffset: base, place: place, byteCount: attributes.byteCount, isSealed: true,
+            SegmentFiles(place, base, .sealed), byteCount: attributes.byteCount,
             createdMilliseconds: attributes.modifiedMilliseconds)
     }
 
@@ -188,7 +189,7 @@ struct LogRecovery {
         case .trust:
             return try next != nil || trustLast(segment, recoveryPoint)
         case .scanFromRecoveryPoint:
-            guard let start = try segment.keepIndexes(below: recoveryPoint, opening.configuration) else {
+            guard let start = try editor(segment).keepIndexes(below: recoveryPoint) else {
                 return try scan(segment, from: nil, next: next, recoveryPoint)
             }
             return try scan(segment, from: start, next: next, recoveryPoint)
@@ -200,7 +201,7 @@ struct LogRecovery {
     /// Finds the log end offset in the last segment after a clean shutdown; scans the segment if that fails.
     private mutating func trustLast(_ segment: LogSegment, _ recoveryPoint: Offset) throws -> Bool {
         do {
-            let end = try segment.endOffsetByIndex(buffer: context.buffer)
+            let end = try editor(segment).endOffsetByIndex(buffer: context.buffer)
             guard end == audit.closedEndOffset ?? end else {
                 throw LogError.corrupt(
                     path: segment.filePath, position: segment.byteCount, reason: "it ends at offset \(end)")
@@ -219,8 +220,7 @@ struct LogRecovery {
     /// temporary name, so that another crash cannot leave a partial index that the next recovery would trust.
     private mutating func resetIndexes(of segment: LogSegment, _ recoveryPoint: Offset) throws {
         _ = try names()
-        try segment.resetIndexes(
-            configuration: opening.configuration, isProvisional: segment.baseOffset < recoveryPoint)
+        try editor(segment).resetIndexes(isProvisional: segment.baseOffset < recoveryPoint)
     }
 
     /// Scans a segment from `start`, or in full with new indexes if `start` is nil. The table in
@@ -232,7 +232,7 @@ struct LogRecovery {
         let mayBeDamaged = opening.isRepairable && start == nil && segment.baseOffset < recoveryPoint
         isIndexed = mayBeDamaged ? try StoredIndexes(place, segment.baseOffset).isIndexed : { _ in false }
         if start == nil { try resetIndexes(of: segment, recoveryPoint) }
-        let file = try segment.reopenForWriting()
+        let file = try editor(segment).reopenForWriting()
         if !opening.wasShutDownCleanly { place.directory.discardCache(of: file, from: start?.position ?? 0) }
         let fileByteCount = try file.byteCount()
         scannedFrom = min(scannedFrom ?? .zero + Int64.max, start?.offset ?? segment.baseOffset)
@@ -244,6 +244,7 @@ struct LogRecovery {
             of: segment, file, from: OffsetPosition(offset: nextOffset, position: start?.position ?? 0),
             next: next, buffer)
         let indexInterval = opening.configuration.indexIntervalByteCount
+        var fill = SegmentFill(of: segment, opening.configuration)
         let recordedEpochsEnd = audit.leaderEpochs?.endOffset ?? .zero
         // Kafka's compaction may have left a gap before the part that is scanned, and at the segment's end.
         var hasGaps = start != nil && next == recoveryPoint
@@ -259,7 +260,7 @@ struct LogRecovery {
                 // When extending an existing index, add no entries below the recovery point. If a crash kept
                 // only some of them, the next recovery would start there and skip the batches before.
                 let isKept = start != nil && header.lastOffset < recoveryPoint
-                segment.noteBatch(header, indexInterval: isKept ? Int.max : indexInterval)
+                segment.addScanned(header, &fill, indexInterval: isKept ? Int.max : indexInterval)
                 if header.baseOffset >= recordedEpochsEnd { epochs.note(header) }
             case .end(let end, let reason):
                 log.logEndOffset = max(log.logEndOffset, nextOffset)
@@ -268,6 +269,7 @@ struct LogRecovery {
                 if let found = try skipDamage(in: segment, file, facts, reason, scanner.position, next: next)
                 {
                     nextOffset = found.offset
+                    fill = SegmentFill(of: segment, opening.configuration)
                     scanner = try self.scanner(of: segment, file, from: found, next: next, buffer)
                     continue
                 }
@@ -350,7 +352,7 @@ struct LogRecovery {
                 .cut(file, of: segment.baseOffset, at: position)
         case .cut:
             try cut(segment, at: position, facts, reason)
-            file = try segment.file()
+            file = try segment.files.file()
         case .reportDamage:
             let fault = SegmentFault(
                 positions: position..<fileByteCount, offsets: log.logEndOffset..<(next ?? syncedEndOffset),
@@ -370,7 +372,7 @@ struct LogRecovery {
             log.syncs.add(file)
         } else {
             try file.sync(.full)
-            if action != .cut { try segment.seal() }
+            if action != .cut { try editor(segment).seal() }
         }
         return action != .cut
     }
@@ -392,10 +394,10 @@ struct LogRecovery {
         let last = log.segments.active
         if endsInDamage {
             log.logEndOffset = max(log.logEndOffset, recoveryPoint, opening.journaledEndOffset)
-            try last.sealDamaged()
+            try editor(last).seal(trims: false)
             try addSegment(at: log.logEndOffset)
         } else if last.isSealed {
-            try last.openForAppend(configuration: opening.configuration)
+            try editor(last).openForAppend()
         }
         log.recoveryPoint = log.logEndOffset
     }
@@ -406,7 +408,9 @@ struct LogRecovery {
     private mutating func publishIndexes() throws {
         guard !opening.wasShutDownCleanly || scannedFrom != nil else { return }
         let names = try names()
-        for segment in log.segments.all where segment.hasProvisionalIndex { try segment.publishIndexes() }
+        for segment in log.segments.all where segment.files.hasProvisionalIndex {
+            try segment.files.publishIndexes()
+        }
         log.syncs.addIndexes(of: log.segments.active)
         log.syncs.names = names
     }

@@ -135,7 +135,7 @@ extension LogStore {
             if directory.failure == nil { opened.noteUnclean() }
             return []
         }
-        return entries.compactMap { entry -> FoundLog? in
+        let found = entries.compactMap { entry -> FoundLog? in
             guard entry.kind == .directory, let name = LogLayout.parse(directoryName: entry.name) else {
                 return nil
             }
@@ -144,6 +144,8 @@ extension LogStore {
             guard name.suffix == nil, !isOccupied(name.partition, in: directory) else { return nil }
             return FoundLog(partition: name.partition, path: path, opened: opened)
         }
+        opened.noteListed(found.map(\.partition))
+        return found
     }
 
     private func recover(

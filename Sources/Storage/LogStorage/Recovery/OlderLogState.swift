@@ -11,7 +11,7 @@ enum OlderLogState {
         // The inventory describes the newer indexes.
         let segment = log.segments[log.segments.floorIndex(endOffset) ?? 0]
         (segment.health.digests, segment.health.isSuspect) = (nil, true)
-        if segment.isSealed { try segment.remakeIndexes() }
+        if segment.isSealed { try IndexRebuild.perform(on: segment, defect: nil) }
         try log.truncate(to: max(endOffset, log.logStartOffset), because: .missingEnd)
     }
 

@@ -22,7 +22,7 @@ struct RecoverySyncs {
     /// Performs all scheduled syncs. On return the files are durable.
     mutating func perform() throws(IOError) {
         for file in files { try file.sync(.full) }
-        try indexed?.syncIndexes()
+        try indexed?.files.syncIndexes()
         try names?.sync()
         self = RecoverySyncs()
     }

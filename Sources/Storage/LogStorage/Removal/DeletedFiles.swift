@@ -26,12 +26,12 @@ struct FileRemoval: Sendable {
 /// A full disk may keep the new log start offset from being written. The time index then stays
 /// until a checkpoint has that offset, because it shows recovery that the segment was deleted and not lost.
 struct DeletedFiles {
-    private typealias Entry = (segment: LogSegment, dueMilliseconds: UInt64, unrecordedEnd: Offset?)
+    private typealias Entry = (segment: SegmentFiles, dueMilliseconds: UInt64, unrecordedEnd: Offset?)
 
     private var entries: [Entry] = []
 
     /// - Parameter unrecordedEnd: the new log start offset, if the checkpoint lacks it.
-    mutating func add(_ segment: LogSegment, dueMilliseconds: UInt64, unrecordedEnd: Offset?) {
+    mutating func add(_ segment: SegmentFiles, dueMilliseconds: UInt64, unrecordedEnd: Offset?) {
         entries.append((segment, dueMilliseconds, unrecordedEnd))
     }
 
@@ -46,7 +46,7 @@ struct DeletedFiles {
             let base = entry.segment.baseOffset
             let path = place.filePath(.log, base, suffix: .deleted)
             // Reusing the file for a new segment overwrites it, so no reader may still hold it.
-            entry.segment.releaseFiles()
+            entry.segment.release()
             let isUnused = !entry.segment.mayBeHeld
             let kinds = LogFileKind.indexes.filter { $0 != .timeIndex || !isEvidence(entry) }
             return FileRemoval(

@@ -112,6 +112,14 @@ final class RecordRemoval: @unchecked Sendable {
         try file.truncate(to: position)
     }
 
+    /// Cuts a segment's file after its last batch, which releases preallocated space.
+    static func trim(_ file: any File, of baseOffset: Offset, to byteCount: Int64, in place: LogPlace)
+        throws(IOError)
+    {
+        guard try file.byteCount() != byteCount else { return }
+        try RecordRemoval(.neverAcknowledged, from: place).cut(file, of: baseOffset, at: byteCount)
+    }
+
     /// Empties the file of a new segment. It has records only if an operator has put it there.
     func cutUnused(_ file: any File, of baseOffset: Offset) throws(IOError) {
         let hasData = try file.byteCount() == 0 ? false : WrittenBytes(file).hasData(from: 0)

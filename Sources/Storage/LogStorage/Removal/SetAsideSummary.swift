@@ -54,7 +54,7 @@ public struct SetAsideSummary: Sendable, Equatable {
     /// there, unless they have holes.
     public func isCommitted(in log: PartitionLog, _ access: DiskAccess) throws(LogError) -> Bool {
         let last: Offset = offsets.upperBound - 1
-        guard log.logStartOffset <= last, last < log.highWatermark, !log.lacksRecords,
+        guard log.logStartOffset <= last, last < log.highWatermark, !log.repairs.lacksRecords,
             let slice = try log.read(from: last, maximumByteCount: 1, limit: .logEnd, access: access).slice
         else { return false }
         let batch = try LogMove.bytes(of: slice)

@@ -1,11 +1,11 @@
 internal import Base
-internal import RecordFormat
+public import RecordFormat
 
 // Retention of a lane's logs, in up to three jobs of file work for each log:
 //
 // 1. The producer state is synced, because recovery cannot derive it from deleted segments.
 // 2. The new log start offset is written to the checkpoint file. Logs whose jobs wait together share a write.
-// 3. The segments leave the log, and their files are renamed (`PartitionLog.deletePrefix`).
+// 3. The segments leave the log, and their files are renamed (`LogRetention.deletePrefix`).
 //
 // Readers see the new log start offset only after the second job, so a crash does not bring back records that
 // were seen to be deleted.
@@ -29,22 +29,32 @@ extension LogManager {
     /// Deletes the uploaded segments of a log that exceed local retention. If that would wait for the disk,
     /// they are left to the periodic check.
     public func evictSegments(of log: PartitionLog, _ access: DiskAccess) {
-        guard !log.hasFileWork, (try? log.requireTimestamps(access)) != nil else { return }
+        guard !log.fileWork.hasJobs, (try? log.search.requireTimestamps(access)) != nil else { return }
         applyRetention(to: log, isPeriodic: false)
     }
 
     @discardableResult
     private func applyRetention(to log: PartitionLog, isPeriodic: Bool = true) -> Int {
-        guard log.directory.failure == nil, !log.isClosed, !log.isLeavingLane else { return 0 }
-        guard !log.hasFileWork else {
+        guard log.directory.failure == nil, !log.isClosed, !log.isLeavingLane,
+            !log.fileWorkState.isHandingOver
+        else { return 0 }
+        guard !log.fileWork.hasJobs else {
             applyRetentionLater(to: log)
             return 0
         }
         do throws(LogError) {
-            let dueCount = try log.countOldSegments(isPeriodic: isPeriodic)
-            let count = log.worksInBackground ? min(dueCount, Self.deletionLimit) : dueCount
+            let rollCount = log.writer.rollCount
+            let dueCount = try log.retention.countOldSegments(isPeriodic: isPeriodic)
+            // The active segment has expired too, and can go when it is sealed.
+            if log.writer.rollCount > rollCount {
+                log.when({ log.writer.rollCount == 0 }) { [weak self] in
+                    self?.applyRetention(to: log, isPeriodic: false)
+                }
+                return 0
+            }
+            let count = log.fileWork.isInBackground ? min(dueCount, Self.deletionLimit) : dueCount
             guard count > 0 else { return 0 }
-            try log.syncProducerState(from: log.segments[count].baseOffset) { [weak self] in
+            try log.checkpoints.syncProducerState(from: log.segments[count].baseOffset) { [weak self] in
                 self?.writeStart(after: count, of: log, hasMore: count < dueCount)
             }
             return count
@@ -55,15 +65,15 @@ extension LogManager {
     }
 
     private func applyRetentionLater(to log: PartitionLog) {
-        log.afterFileWork { [weak self] in self?.applyRetention(to: log) }
+        log.fileWork.after { [weak self] in self?.applyRetention(to: log) }
     }
 
     private func writeStart(after count: Int, of log: PartitionLog, hasMore: Bool) {
         guard log.directory.failure == nil, !log.isClosed else { return }
-        let write = noteLogStart(of: log, at: log.segments[count].baseOffset)
+        let write = log.checkpoints.noteLogStart(at: log.segments[count].baseOffset)
         do throws(LogError) {
             // The deletion goes on if this write fails on a full disk, because it is what frees space.
-            try log.startFileWork("log start offset", { _ in try write?.write() }) { [weak self] error in
+            try log.fileWork.start("log start offset", { _ in try write?.write() }) { [weak self] error in
                 self?.deletePrefix(count, of: log, isRecorded: error == nil, hasMore: hasMore)
             }
         } catch {
@@ -74,7 +84,7 @@ extension LogManager {
     private func deletePrefix(_ count: Int, of log: PartitionLog, isRecorded: Bool, hasMore: Bool) {
         guard log.directory.failure == nil, !log.isClosed else { return }
         do throws(LogError) {
-            try log.deletePrefix(count, isRecorded: isRecorded) { [weak self] error in
+            try log.retention.deletePrefix(count, isRecorded: isRecorded) { [weak self] error in
                 if hasMore, error == nil { self?.applyRetentionLater(to: log) }
             }
         } catch {
@@ -86,4 +96,7 @@ extension LogManager {
         logger.log(
             .error, "retention failed", [LogField("partition", log.partition), LogField("reason", error)])
     }
+
+    /// The logs that need a retention check soon: after a restart their records would be deleted.
+    public func takeDoubtedStarts() -> [TopicPartition] { exchange(&doubtedStarts, with: []) }
 }

@@ -7,28 +7,30 @@ extension LogSegment {
     /// Begins a read of this segment, and opens its indexes if they are closed.
     @inline(__always)
     func beginRead(_ access: DiskAccess) throws(LogError) {
-        wasUsed = true
+        files.wasUsed = true
         if access.isBlocking { return }
         cache.beginRead()
-        if isSealed || isSuspended { try requireOpen(access) }
+        if files.state != .active { try requireOpen(access) }
     }
 
     private func requireOpen(_ access: DiskAccess) throws(LogError) {
-        let hasIndexes = openedOffsetIndex != nil && openedTimeIndex != nil
-        if hasIndexes && openedFile != nil && !isSuspended { return }
+        if files.state == .planned { return }
+        if files.indexes != nil && files.openedFile != nil && files.state != .suspended { return }
+        if let rebuild = cache.rebuild { throw .notInMemory(DiskRead(awaiting: rebuild, of: self)) }
         guard cache.trusts(.files, access) else {
             throw .notInMemory(DiskRead(stepsToOpen, for: .files, of: [self]))
         }
-        if claim == nil, let log = place.cacheEntry?.log {
-            try log.commit.disk.files.admit(log, upTo: .reads)
-        }
-        do { try resume() } catch { throw LogError(reading: error) }
-        if hasIndexes { return }
-        try openSealedIndexes { () throws(LogError) in
-            if cache.trusts(.allRecords, access) { return }
+        let log = place.cacheEntry?.log
+        if files.claim == nil, let log { try log.writer.disk.files.admit(log, upTo: .reads) }
+        guard let defect = try openIndexesUnlessDamaged() else { return }
+        guard cache.trusts(.allRecords, access) else {
             throw .notInMemory(
                 DiskRead([.open(path: filePath, byteCount: byteCount)], for: .allRecords, of: [self]))
         }
+        guard let log, !log.fileWork.hasJobs else { throw .awaitsFileWork(path: place.path) }
+        let rebuild = IndexRebuild.start(self, of: log, defect: defect)
+        if cache.rebuild != nil { throw .notInMemory(DiskRead(awaiting: rebuild, of: self)) }
+        if let failure = rebuild.job.finish() { throw failure }
     }
 
     var stepsToOpen: [DiskRead.Step] {
@@ -54,6 +56,15 @@ extension LogSegment {
             throw .notInMemory(DiskRead(range.lowerBound..<loadEnd, of: file, self))
         }
         cache.noteCached(range)
+    }
+
+    /// Requires what `newestMilliseconds` and `oldestMilliseconds` read.
+    func requireTimestamps(_ access: DiskAccess) throws(LogError) {
+        guard byteCount > 0, knownLargestTimestamp == nil || firstTimestamp == nil else { return }
+        try beginRead(access)
+        try requireRecords(0..<min(Int64(RecordBatchHeader.byteCount), byteCount), access)
+        _ = try largestTimestamp()
+        do { if firstTimestamp == nil { try loadFirstTimestamp() } } catch { throw LogError(reading: error) }
     }
 
     /// Walks the headers of the batches between two positions.
@@ -101,7 +112,7 @@ extension LogSegment {
     /// Whether the transaction index can be opened and searched without the disk.
     func hasTransactionsInMemory(_ access: DiskAccess) -> Bool {
         if access.isBlocking || cache.trusts(.transactionIndex, access) { return true }
-        guard openedTransactionIndex?.isCached == true else { return false }
+        guard files.openedTransactions?.isCached == true else { return false }
         cache.trust(.transactionIndex, access)
         return true
     }

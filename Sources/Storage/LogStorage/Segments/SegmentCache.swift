@@ -29,6 +29,8 @@ struct SegmentCache {
     private var probed: Range<Int64> = 0..<0
     /// Nil until records of the segment are loaded from the disk.
     var backfill: Backfill?
+    /// Set while another thread makes the indexes again.
+    var rebuild: IndexRebuild?
 
     /// Forgets what the previous read has found.
     @inline(__always)

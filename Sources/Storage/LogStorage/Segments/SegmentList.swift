@@ -8,6 +8,8 @@ struct SegmentList {
     private(set) var all: [LogSegment] = [] { didSet { last = all.last } }
     /// Stored so that an append need not load the list.
     private var last: LogSegment?
+    /// Where recent reads ended, so that sequential reads need no index lookup.
+    var readPositions = ReadPositions()
 
     var count: Int { all.count }
     var first: LogSegment? { all.first }
@@ -65,13 +67,20 @@ struct SegmentList {
     /// Puts back the first segments, whose deletion has failed.
     mutating func prepend(_ segments: some Collection<LogSegment>) { all.insert(contentsOf: segments, at: 0) }
 
+    /// The same segments for the thread that owns `place`.
+    func copy(in place: LogPlace) -> SegmentList {
+        var copy = SegmentList()
+        copy.all = all.map { $0.copy(in: place) }
+        return copy
+    }
+
     /// Bytes of valid batches in all segments.
     var byteCount: Int64 { all.reduce(0) { $0 + $1.byteCount } }
 
     /// Loads the largest timestamps that are unknown; see `PartitionLog.requireTimestamps`.
     func requireTimestamps(_ access: DiskAccess) throws(LogError) {
         let unknown = all.filter {
-            $0.isSealed && $0.byteCount > 0 && $0.knownLargestTimestamp == nil && $0.openedTimeIndex == nil
+            $0.isSealed && $0.byteCount > 0 && $0.knownLargestTimestamp == nil && $0.files.indexes == nil
         }
         let closed = unknown.filter { !$0.cache.trusts(.files, access) }
         guard closed.isEmpty else {
@@ -81,7 +90,9 @@ struct SegmentList {
             do throws(LogError) {
                 try segment.beginRead(access)
                 // The timestamp stays known, so these indexes need not displace those that are in use.
-                if try segment.largestTimestamp() != nil, segment.openedFile == nil { segment.releaseFiles() }
+                if try segment.largestTimestamp() != nil, segment.files.openedFile == nil {
+                    segment.files.release()
+                }
             } catch {
                 switch error {
                 case .notInMemory, .tooManyOpenFiles: throw error

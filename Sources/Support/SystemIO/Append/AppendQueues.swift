@@ -19,10 +19,11 @@ public enum AppendQueues {
 
     private static func makeEpollQueue(_ threads: DeviceThreads?) throws(IOError) -> EpollAppendQueue {
         guard let threads else { return try EpollAppendQueue() }
-        return try EpollAppendQueue(threads, offloadsWrites: false)
+        return try EpollAppendQueue(threads, threadUse: .exceptForWrites)
     }
 
-    /// The same with threads that other queues share, or with a limit on the workers of the ring.
+    /// The same for a lane of a node: with threads for jobs, which other queues share, and with a limit on
+    /// the workers of the ring.
     static func make(
         _ choice: AppendQueueChoice, log: Logger, threads: DeviceThreads?, workerLimit: Int?
     ) throws(IOError) -> any AppendQueue {
@@ -31,6 +32,7 @@ public enum AppendQueues {
             if let refusal = SubmissionRing.refusal { throw refusal }
             let queue = try RingAppendQueue()
             queue.ring.workerLimit = workerLimit
+            if let threads { queue.jobs = try EpollAppendQueue(threads, threadUse: .exceptForWrites) }
             return queue
         }
         #else

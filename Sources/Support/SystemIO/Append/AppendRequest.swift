@@ -8,8 +8,8 @@ struct AppendRequest {
     var file: PosixFile?
     /// The caller's array, not a copy: held, with its buffers, until the bytes are written.
     var slices: [BufferSlice] = []
-    /// Runs instead of the write of `slices`.
-    var job: (any DiskJob)?
+    /// A request with a job has no file.
+    var job: (work: any DiskJob, device: UInt64)?
     var cursor = WriteCursor([])
     /// Where the next byte goes.
     var position: Int64 = 0
@@ -110,6 +110,19 @@ final class AppendRequestPool {
         places[index].isWrite = slices != nil
         places[index].position = position
         places[index].wantsSync = wantsSync
+        places[index].token = token
+        places[index].handler = handler
+        return index
+    }
+
+    /// Takes a job on.
+    func add(
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) -> Int {
+        let index = acquireSlot()
+        places[index].job = (job, device)
+        places[index].wantsSync = false
         places[index].token = token
         places[index].handler = handler
         return index

@@ -3,10 +3,10 @@ internal import CLinux
 internal import Glibc
 
 /// The append queue on `DeviceThreads`, for several disks and for where the kernel refuses io_uring. Their
-/// outcomes come back through an eventfd. Unless it `offloadsWrites`, the lane writes when it submits.
+/// outcomes come back through an eventfd. With one disk the lane writes when it submits.
 public final class EpollAppendQueue: AppendQueue {
     public var name: String { "epoll" }
-    public let offloadsWrites: Bool
+    public let threadUse: DiskThreadUse
     public var pendingCount: Int { requests.count }
     public var completionDescriptor: Int32? { event.descriptor }
     public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty }
@@ -24,22 +24,22 @@ public final class EpollAppendQueue: AppendQueue {
     private var pools: [DeviceThreads.Key: DeviceThreads.Pool] = [:]
     private let clock = SystemClock()
 
-    private var event: EventDescriptor { outcomes.event }
+    var event: EventDescriptor { outcomes.event }
 
     /// Makes a queue with threads of its own.
     /// - Parameter syncThreads: syncs that go on side by side on each device; each holds a thread.
     /// - Throws: when the process has no descriptors left.
-    public convenience init(syncThreads: Int = 8, offloadsWrites: Bool = false) throws(IOError) {
+    public convenience init(syncThreads: Int = 8, threadUse: DiskThreadUse = .none) throws(IOError) {
         try self.init(
-            DeviceThreads(syncLimit: syncThreads, writeLimit: syncThreads), offloadsWrites: offloadsWrites)
+            DeviceThreads(syncLimit: syncThreads, writeLimit: syncThreads), threadUse: threadUse)
     }
 
-    init(_ threads: DeviceThreads, offloadsWrites: Bool) throws(IOError) {
+    init(_ threads: DeviceThreads, threadUse: DiskThreadUse) throws(IOError) {
         outcomes = try DeviceThreads.Outcomes()
         epoll = OwnedDescriptor(
             taking: try SystemCall.run(.epoll, "epoll_create1") { epoll_create1(O_CLOEXEC) })
         self.threads = threads
-        self.offloadsWrites = offloadsWrites
+        self.threadUse = threadUse
         var interest = epoll_event(events: EPOLLIN.rawValue, data: epoll_data(u64: 0))
         let (number, eventNumber) = (epoll.rawValue, event.descriptor)
         _ = try SystemCall.run(.epoll, "epoll_ctl") {
@@ -65,24 +65,21 @@ public final class EpollAppendQueue: AppendQueue {
     }
 
     public func perform(
-        _ job: any DiskJob, on file: any File, _ token: CompletionToken,
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
         _ handler: any AppendCompletionHandler
     ) {
-        let index = requests.add([], file, at: 0, wantsSync: false, token, handler)
-        requests.places[index].job = job
-        backlog.append(index)
+        backlog.append(requests.add(job, onDevice: device, token, handler))
     }
 
     public func submit() {
         while let index = backlog.removeFirst() {
-            guard let file = requests.places[index].file else { continue }
-            if let job = requests.places[index].job.take() {
-                start(.job(job), index, file)
+            if let (job, device) = requests.places[index].job.take() {
+                start(.job(job), index, onDevice: device)
             } else if !requests.places[index].isWrite {
                 startSyncIfWanted(index)
-            } else if offloadsWrites {
+            } else if threadUse == .forAllCalls, let file = requests.places[index].file {
                 let (slices, position) = (requests.places[index].slices, requests.places[index].position)
-                start(.write(slices, file, position: position), index, file)
+                start(.write(slices, file, position: position), index, onDevice: file.device)
             } else {
                 requests.writeNow(index)
                 ready.append(ReadyEvent(event: .written, index: index))
@@ -96,11 +93,11 @@ public final class EpollAppendQueue: AppendQueue {
             let file = requests.places[index].file
         else { return }
         requests.places[index].isSyncInFlight = true
-        start(.sync(file), index, file)
+        start(.sync(file), index, onDevice: file.device)
     }
 
-    private func start(_ work: DeviceThreads.Work, _ index: Int, _ file: PosixFile) {
-        let key = DeviceThreads.Key(device: file.device, isForSyncs: requests.places[index].isSyncInFlight)
+    private func start(_ work: DeviceThreads.Work, _ index: Int, onDevice device: UInt64) {
+        let key = DeviceThreads.Key(device: device, isForSyncs: requests.places[index].isSyncInFlight)
         if pools[key] == nil { pools[key] = threads.pool(key) }
         runningCount += 1
         pools[key]?.add(work, index: index, for: outcomes)

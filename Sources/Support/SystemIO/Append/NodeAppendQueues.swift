@@ -1,5 +1,4 @@
 public import Base
-internal import Glibc
 
 /// Makes the append queues of a node's lanes, within one bound on their threads.
 ///
@@ -34,7 +33,7 @@ public struct NodeAppendQueues {
     /// - Parameter paths: the log directories, including that of the metadata log. They need not exist yet.
     public init(_ choice: AppendQueueChoice, laneCount: Int, paths: [String]) {
         self.choice = choice
-        deviceCount = max(Set(paths.compactMap(Self.device)).count, 1)
+        deviceCount = max(Set(paths.map(PosixFileSystem().device(at:))).count, 1)
         shares = Shares(laneCount: laneCount, deviceCount: deviceCount)
         threads = DeviceThreads(syncLimit: shares.syncsOfDevice, writeLimit: shares.writesOfDevice)
     }
@@ -46,19 +45,6 @@ public struct NodeAppendQueues {
                 choice, log: log, threads: threads, workerLimit: shares.workersOfRing)
         }
         log.log(.info, "each disk has its own threads for appends", [LogField("disks", deviceCount)])
-        return try EpollAppendQueue(threads, offloadsWrites: true)
-    }
-
-    /// The device of `path`, or of the nearest directory above it that exists.
-    private static func device(of path: String) -> UInt64? {
-        var parts = (path.hasPrefix("/") ? path : "./" + path).split(
-            separator: "/", omittingEmptySubsequences: false)
-        var status = stat()
-        while !parts.isEmpty {
-            let candidate = parts.joined(separator: "/") + "/"
-            if SystemCall.once({ stat(candidate, &status) }) == nil { return UInt64(status.st_dev) }
-            parts.removeLast()
-        }
-        return nil
+        return try EpollAppendQueue(threads, threadUse: .forAllCalls)
     }
 }

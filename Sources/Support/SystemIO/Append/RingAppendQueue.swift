@@ -11,6 +11,7 @@ internal import Glibc
 /// | write | write |
 /// | write then sync, method `linked` | write, linked to fdatasync |
 /// | write then sync, method `inline` | pwritev by the lane at `submit`, then fdatasync by the ring |
+/// | job | to tell when the event of the disk's threads is signalled |
 ///
 /// A write that comes back short, which also cancels the sync linked to it, is continued with what is left,
 /// linked again. Requests wait in a backlog while as many are under way as the completion queue holds, so it
@@ -27,10 +28,19 @@ public final class RingAppendQueue: AppendQueue {
     }
 
     public var name: String { "io_uring" }
-    public var pendingCount: Int { requests.count }
-    public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty || hasCompletions }
+    public var threadUse: DiskThreadUse { jobs?.threadUse ?? .none }
+    public var pendingCount: Int { requests.count + jobCount }
+    public var hasDeliverableEvents: Bool {
+        !ready.isEmpty || !backlog.isEmpty || hasCompletions || areJobsUnsubmitted
+    }
 
     let ring: SubmissionRing
+    /// Runs the jobs. Set it before the first use.
+    var jobs: EpollAppendQueue?
+    private var jobCount = 0
+    /// Whether jobs were queued since the last submission, or the ring does not watch their event.
+    private var areJobsUnsubmitted = false
+    private var watchesJobs = false
     private let writeMethod: WriteMethod
     private let requests = AppendRequestPool(givesVectors: true)
     /// Subscripts of requests that the kernel has not been asked for.
@@ -59,6 +69,7 @@ public final class RingAppendQueue: AppendQueue {
     }
 
     deinit {
+        if watchesJobs { jobs?.event.signal() }
         // The kernel may still read from our buffers. Wait for it; if we are on a thread that may not, the
         // memory is rather lost than freed under the kernel.
         while ring.outstanding > 0 {
@@ -111,6 +122,15 @@ public final class RingAppendQueue: AppendQueue {
         backlog.append(requests.add(directory, token, handler))
     }
 
+    public func perform(
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        guard let jobs else { invariantFailed("the append queue has no threads for jobs") }
+        jobs.perform(job, onDevice: device, token, handler)
+        (jobCount, areJobsUnsubmitted) = (jobs.pendingCount, true)
+    }
+
     public func submit() {
         while true {
             let isAllPrepared = prepareBacklog()
@@ -137,14 +157,29 @@ public final class RingAppendQueue: AppendQueue {
     /// Turns what waits into entries of the ring, as far as they fit.
     /// - Returns: whether nothing waits any more.
     private func prepareBacklog() -> Bool {
+        if areJobsUnsubmitted, !submitJobs() { return false }
         while let index = backlog.first {
-            guard ring.spaceLeft >= Self.entriesPerRequest,
-                ring.outstanding + Self.entriesPerRequest <= ring.completionCapacity
-            else { return false }
+            guard hasRoomForRequest else { return false }
             _ = backlog.removeFirst()
             start(index)
         }
         return true
+    }
+
+    private var hasRoomForRequest: Bool {
+        ring.spaceLeft >= Self.entriesPerRequest
+            && ring.outstanding + Self.entriesPerRequest <= ring.completionCapacity
+    }
+
+    /// - Returns: false if the ring has no room to watch for their ends.
+    private func submitJobs() -> Bool {
+        guard let jobs else { return true }
+        jobs.submit()
+        if !watchesJobs, hasRoomForRequest {
+            watchesJobs = ring.prepareReadable(jobs.event.descriptor, userData: Self.jobsUserData)
+        }
+        areJobsUnsubmitted = !watchesJobs
+        return watchesJobs
     }
 
     /// Asks for the next step of a request: there is room for two entries.
@@ -220,6 +255,20 @@ public final class RingAppendQueue: AppendQueue {
     // MARK: Completions
 
     private enum Step: UInt64 { case write = 1, sync = 2 }
+
+    /// Comes back when jobs have ended. No request has this number.
+    private static let jobsUserData: UInt64 = 0
+
+    private func deliverJobs() -> Int {
+        guard let jobs else { return 0 }
+        watchesJobs = false
+        // Before the outcomes are taken, so that a later one signals again.
+        jobs.event.clear()
+        let count = jobs.poll(waitNanoseconds: 0)
+        jobCount = jobs.pendingCount
+        if jobCount > 0 { (areJobsUnsubmitted, isSubmissionOwed) = (true, true) }
+        return count
+    }
 
     /// What comes back with a completion: the step in the top byte, then 24 bits of generation, then the
     /// subscript.
@@ -301,6 +350,7 @@ public final class RingAppendQueue: AppendQueue {
     }
 
     private func handleCompletion(_ completion: RingCompletion) -> Int {
+        if completion.userData == Self.jobsUserData { return deliverJobs() }
         let index = Int(completion.userData & 0xFFFF_FFFF)
         let generation = UInt32(completion.userData >> 32) & AppendRequestPool.generationMask
         guard let step = Step(rawValue: completion.userData >> 56), index < requests.places.count,

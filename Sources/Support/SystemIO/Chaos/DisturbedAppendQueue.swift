@@ -21,6 +21,7 @@ public final class DisturbedAppendQueue: AppendQueue {
     }
 
     public var name: String { queue.name }
+    public var threadUse: DiskThreadUse { queue.threadUse }
     public var pendingCount: Int { queue.pendingCount + held.count }
     public var completionDescriptor: Int32? { queue.completionDescriptor }
     public var hasDeliverableEvents: Bool { queue.hasDeliverableEvents || isFirstDue }
@@ -48,6 +49,14 @@ public final class DisturbedAppendQueue: AppendQueue {
     ) {
         if isUndisturbed { return queue.sync(directory: directory, token, handler) }
         hold { [queue] in queue.sync(directory: directory, token, handler) }
+    }
+
+    /// The calls of a job are disturbed on its own thread.
+    public func perform(
+        _ job: any DiskJob, onDevice device: UInt64, _ token: CompletionToken,
+        _ handler: any AppendCompletionHandler
+    ) {
+        queue.perform(job, onDevice: device, token, handler)
     }
 
     private func hold(_ pass: @escaping () -> Void) {

@@ -23,7 +23,7 @@ package final class ConnectionState {
     package var clientInstance: AnyObject?
     var rack = ClientRack()
     var redirects = RedirectWatch()
-    var producer = SyncPolicy.Producer()
+    var producer = BulkProducer()
     var stalls = ProducerStalls()
     /// The leader's end of the replication streams that end with the connection.
     var replicaFeed: (any TicketHolder)?

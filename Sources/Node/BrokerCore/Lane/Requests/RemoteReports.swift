@@ -9,7 +9,7 @@ extension RemoteLogReport {
     package init?(_ log: PartitionLog, _ core: LaneCore) {
         guard log.isTiered, core.replicas.role(of: log.partition) == .leader else { return nil }
         let manifest = CommittedLog(log.partition, core.metadata)?.manifest ?? RemoteManifest()
-        let tail = log.tail(core.coldReads.access)
+        let tail = log.tiering.tail(core.coldReads.access)
         self.init()
         byteCount = manifest.byteCount
         segmentCount = Int64(manifest.count)
