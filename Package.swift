@@ -158,7 +158,7 @@ let layers: [[Target]] = [
         library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat", "CPCRE2"]),
         library("OpenTelemetry", ["Names", "RecordFormat"])),
 
-    // Record batches, the storage engine, buckets and the formats in them.
+    // Record batches, the storage engine with its library, buckets and the formats in them.
     layer(
         "Storage",
         library(
@@ -168,6 +168,7 @@ let layers: [[Target]] = [
                 "CShims",
             ]),
         library("LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"]),
+        library("DMQLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
         library(
             "ObjectStore",
             [
@@ -448,7 +449,8 @@ let layers: [[Target]] = [
             "BenchProgram",
             [
                 "Balancing", "Base", "CAllocationCounter", "CBaseline", "ClusterMetadata", "CommandLineKit",
-                "Coordinators", "DMQClient", "KafkaProtocol", "LoadGenerator", "LogStorage", "Names",
+                "Coordinators", "DMQClient", "DMQLog", "KafkaProtocol", "LoadGenerator", "LogStorage",
+                "Names",
                 "ObjectStore", "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO",
                 "TextFormats",
             ]),
@@ -472,6 +474,7 @@ let package = Package(
     name: "dmq",
     products: [
         .library(name: "DMQClient", targets: ["DMQClient"]),
+        .library(name: "DMQLog", targets: ["DMQLog"]),
         .library(name: "EmbeddedBroker", targets: ["EmbeddedBroker"]),
     ],
     traits: Set(([allLibraries] + traits.values).map { Trait(name: $0) })
@@ -502,6 +505,7 @@ let package = Package(
         tests(
             "LogStorageTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit", "CAllocationCounter"]),
+        tests("DMQLogTests", ["Base", "SystemIO", "RecordFormat", "LogStorage", "DMQLog", "SimulationKit"]),
         tests(
             "ReplicationTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "Replication", "SimulationKit"]),

@@ -1,8 +1,8 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// Small programs that use the client as another package does. Your package names the repository and a
-// version:
+// Small programs that use the client and the log library as another package does. Your package names the
+// repository and a version:
 //
 //     .package(url: "https://github.com/…/dmq.git", from: "…")
 //
@@ -27,6 +27,7 @@ let package = Package(
         .executableTarget(name: "transactional-copy", dependencies: [client]),
         .executableTarget(name: "typed-events", dependencies: [client]),
         .executableTarget(name: "avro-events", dependencies: [client]),
+        .executableTarget(name: "event-log", dependencies: [.product(name: "DMQLog", package: "dmq")]),
         .testTarget(
             name: "EventTests", dependencies: [client, .product(name: "EmbeddedBroker", package: "dmq")]),
     ],

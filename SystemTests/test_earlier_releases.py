@@ -29,6 +29,7 @@ ENDS = ["clean", "killed"]
 # tools/test compares these files with the built modules, through tools/client-interface.
 CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
 EMBEDDED_INTERFACE = ROOT / "SystemTests/embedded-interface.txt"
+LOG_INTERFACE = ROOT / "SystemTests/log-interface.txt"
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "100000000"}
 
@@ -209,6 +210,7 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     run_cluster(system, "record", release)
     shutil.copy(CLIENT_INTERFACE, release / "client-interface.txt")
     shutil.copy(EMBEDDED_INTERFACE, release)
+    shutil.copy(LOG_INTERFACE, release)
     for end in ENDS:
         expect_complete(system, release, end)
     run_cluster(system, "compare", release)

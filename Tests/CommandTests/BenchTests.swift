@@ -146,6 +146,7 @@ struct BenchTests {
             (.recover, { $0.batchByteCount = 4096 }),
             (.lookup, { _ in }),
             (.open, { _ in }),
+            (.library, { $0.appenderCount = 8 }),
         ]
 
     @Test("both sides do the same work", arguments: benchmarks.indices)

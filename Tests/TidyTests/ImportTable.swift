@@ -102,6 +102,7 @@ let moduleRules: [ModuleRule] = [
             "DMQClient", "ClusterTools", "CSQLite",
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+    ModuleRule("DMQLog", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule(
         "RemoteLog", level: 4,
         ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
@@ -317,7 +318,7 @@ let moduleRules: [ModuleRule] = [
         "BenchProgram", level: 8,
         [
             "Balancing", "Base", "CAllocationCounter", "CBaseline", "ClusterMetadata", "CommandLineKit",
-            "Coordinators", "DMQClient", "KafkaProtocol", "LoadGenerator", "LogStorage", "Names",
+            "Coordinators", "DMQClient", "DMQLog", "KafkaProtocol", "LoadGenerator", "LogStorage", "Names",
             "ObjectStore",
             "RaftController", "RecordFormat", "RemoteLog", "Security", "SystemIO", "TextFormats",
         ],
@@ -431,6 +432,9 @@ let moduleRules: [ModuleRule] = [
         "SimulationTests", level: testLevel,
         ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit", "SimulationSeeds"],
         system: testing + ["Synchronization"]),
+    ModuleRule(
+        "DMQLogTests", level: testLevel,
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "DMQLog", "SimulationKit"], system: testing),
     ModuleRule(
         "FormatTests", level: testLevel, ["Base", "SystemIO", "RecordFormat", "LogStorage"], system: testing),
     ModuleRule(

@@ -15,7 +15,7 @@ from report import Report, Result
 
 PROGRAMS = ("dmq", "dmq-bench", "dmq-dump-log")
 # The modules that other packages may import.
-LIBRARIES = ("DMQClient", "EmbeddedBroker")
+LIBRARIES = ("DMQClient", "DMQLog", "EmbeddedBroker")
 
 
 @dataclass(frozen=True)

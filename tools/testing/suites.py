@@ -50,6 +50,7 @@ _SPECIAL = [
     Suite("RaftControllerTests"),
     Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind"), programs=PROGRAMS),
     Suite("DMQClientTests", Load.WAITS, uses_python=True),
+    Suite("DMQLogTests", Load.WAITS),
     Suite("BrokerTests", Load.WAITS),
     Suite("ClusterToolsTests", Load.WAITS),
     Suite("SystemIOTests", Load.WAITS),

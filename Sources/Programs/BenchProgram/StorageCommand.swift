@@ -6,7 +6,9 @@ import SystemIO
 /// What `dmq-bench storage` understands.
 enum StorageCommand {
     enum Action: String, CommandAction {
-        case append, read, recover, lookup, open, endure, check, all
+        case append, read, recover, lookup, open, endure, check, library
+        case libraryEndure = "library-endure"
+        case all
     }
 
     static let description = CommandDescription(
@@ -24,19 +26,26 @@ enum StorageCommand {
                 summary: "Crash test: appends numbered records and prints how many are synced."),
             CommandDescription(
                 name: "check", summary: "Verifies the log that endure left in --directory."),
+            CommandDescription(name: "library", summary: "Appends through the library DMQLog."),
+            CommandDescription(
+                name: "library-endure",
+                summary: "Crash test of DMQLog: verifies the log in --directory, and appends to it."),
             CommandDescription(
                 name: "all", summary: "Runs the storage benchmarks and compares them with their targets."),
         ])
 
     /// - Returns: the program's exit status.
     static func run(_ command: ParsedCommand) throws -> Int32 {
-        let options = StorageOptions(command)
+        var options = StorageOptions(command)
         if let fault = options.fault { throw BenchmarkError.wrongOptions(fault) }
         let action = Action(command)
+        // A lone task would mostly measure the way to the log's thread and back.
+        if action == .library { options.appenderCount = command.integerIfGiven("appenders") ?? 64 }
         switch action {
         case .endure: try EndureCommand(options).endure()
         case .check: return try EndureCommand(options).check() ? 0 : 1
-        case .append, .read, .recover, .lookup, .open, .all: try StorageSuite(options).run(action)
+        case .libraryEndure: try LibraryEndurance.run(options)
+        case .append, .read, .recover, .lookup, .open, .library, .all: try StorageSuite(options).run(action)
         }
         return 0
     }
@@ -56,7 +65,7 @@ enum StorageCommand {
                 summary: "number of logs, appended to round-robin"),
             CommandOption(
                 "appenders", .integer(1...1024),
-                summary: "concurrent appends over all partitions [1, or 64 if synced]"),
+                summary: "concurrent appends over all partitions [1, or 64 if synced or library]"),
             CommandOption(
                 "durability", .choice(AckDurability.allCases.map(\.rawValue)), default: "page-cache",
                 summary: "whether an append waits for the sync or only for the write"),

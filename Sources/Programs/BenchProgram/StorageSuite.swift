@@ -22,9 +22,10 @@ struct StorageSuite {
         case .recover: return [{ try RecoverBenchmark(options, $0) }]
         case .lookup: return [{ LookupBenchmark(options, $0) }]
         case .open: return [{ try OpenBenchmark(options, $0) }]
+        case .library: return [{ try LibraryBenchmark(options, $0) }]
         case .all: return all
         // These compare nothing, and their command runs them itself.
-        case .endure, .check: return []
+        case .endure, .check, .libraryEndure: return []
         }
     }
 

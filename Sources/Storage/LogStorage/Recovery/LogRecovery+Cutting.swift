@@ -26,6 +26,9 @@ extension LogRecovery {
         let removal = RecordRemoval(reason, from: place)
         try removal.recordLoss()
         hasRecordedLoss = reason.isLoss
+        if reason.isLoss {
+            log.cutDamage = LogDamage(path: segment.filePath, position: position, reason: defect)
+        }
         // The invalid batch goes last, so that a start after another crash finds the same reason.
         try dropSegments(laterBases, removal)
         guard tail.isUnreadable else { return try removal.cut(file, of: base, at: position, end: tail.end) }

@@ -10,6 +10,7 @@ struct RecoveredLog {
     var leaderEpochs = LeaderEpochCache()
     var snapshotOffset: Offset?
     var damage: [LogDamage] = []
+    var cutDamage: LogDamage?
     var leftovers = RepairLeftovers()
     var deletedFiles = DeletedFiles()
     /// Where the log has to be truncated before it is used; see `OlderLogState`.
@@ -41,6 +42,8 @@ public struct RecoveredPartition: @unchecked Sendable {
     private(set) var contents: RecoveredLog
 
     public var damage: [LogDamage] { contents.damage }
+    /// The damage at which recovery has ended the log. The bytes from there on are set aside as a loss.
+    public var cutDamage: LogDamage? { contents.cutDamage }
 
     /// Whether `sync` must be called before the log is used.
     var needsSync: Bool { !contents.syncs.isEmpty }
