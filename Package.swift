@@ -54,9 +54,9 @@ let unoptimized: [SwiftSetting] = [
     .unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))
 ]
 
-func library(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
+func library(_ name: String, _ dependencies: [Target.Dependency] = [], exclude: [String] = []) -> Target {
     .target(
-        name: name, dependencies: dependencies,
+        name: name, dependencies: dependencies, exclude: exclude,
         swiftSettings: common + conditions + (unoptimizedModules.contains(name) ? unoptimized : []))
 }
 
@@ -167,7 +167,9 @@ let layers: [[Target]] = [
                 "Base", "Names", optional("CLZ4"), optional("CZstd"), optional("CSnappy"), optional("CZlib"),
                 "CShims",
             ]),
-        library("LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"]),
+        library(
+            "LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],
+            exclude: ["Exports.txt"]),
         library("DMQLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
         library(
             "ObjectStore",

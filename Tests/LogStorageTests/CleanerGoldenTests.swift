@@ -44,7 +44,8 @@ struct CleanerGoldenTests {
 
     private func clean(_ log: PartitionLog, _ fixture: LogFixture) throws -> CleaningSummary {
         let round = CleaningRound(
-            try log.compaction.plan(try #require(try log.compaction.cleanability())), configuration: CleanerConfiguration(),
+            try log.compaction.plan(try #require(try log.compaction.cleanability())),
+            configuration: CleanerConfiguration(),
             throttle: DiskThrottle(bytesPerSecond: nil, timeSource: fixture.clock, wait: { _ in }),
             secret: (7, 8))
         while true {

@@ -253,7 +253,9 @@ struct CleanerTests {
         try workload.fixture.fileSystem.remove("\(LogFixture.path)/00000000000000000000.txnindex")
         let log = workload.log
         // The checksum of the index shows the loss first, but an adopted log has none.
-        #expect(throws: LogError.self) { try log.compaction.plan(try #require(try log.compaction.cleanability())) }
+        #expect(throws: LogError.self) {
+            try log.compaction.plan(try #require(try log.compaction.cleanability()))
+        }
         for segment in log.segments.all { segment.health.digests = nil }
         let before = try batches(of: log)
         let plan = try log.compaction.plan(try #require(try log.compaction.cleanability()))

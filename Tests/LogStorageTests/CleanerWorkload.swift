@@ -204,7 +204,8 @@ final class CleanerWorkload {
     func clean(
         dedupeByteCount: Int = 1 << 20, betweenSteps: () throws -> Void = {}
     ) throws -> CleaningSummary? {
-        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(log.configuration) else {
+        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(log.configuration)
+        else {
             return nil
         }
         let round = CleaningRound(

@@ -149,7 +149,8 @@ struct ColdReadTests {
         #expect(found?.offset == Offset(40))
         reader.evictAll()
         #expect(
-            try reader.complete { try log.search.offsetOfMaximumTimestamp(limit: .logEnd, access: $0) }?.offset
+            try reader.complete { try log.search.offsetOfMaximumTimestamp(limit: .logEnd, access: $0) }?
+                .offset
                 == Offset(81))
         reader.evictAll()
         let before = reader.loadCount

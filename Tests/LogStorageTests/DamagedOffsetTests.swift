@@ -32,7 +32,8 @@ struct DamagedOffsetTests {
         _ mask: Int64, at offset: Int64, of log: PartitionLog, _ fixture: LogFixture
     ) throws -> Offset {
         let segment = log.segments[try #require(log.segments.floorIndex(Offset(offset)))]
-        let batch = try #require(try LogReader(log: log).locate(Offset(offset), in: segment, endPosition: segment.byteCount))
+        let batch = try #require(
+            try LogReader(log: log).locate(Offset(offset), in: segment, endPosition: segment.byteCount))
         var writer = ByteWriter()
         writer.write(mask)
         fixture.disk.flipBits(of: segment.filePath, at: Int(batch.position), mask: writer.bytes)
@@ -120,7 +121,8 @@ struct DamagedOffsetTests {
         // Recovery reads a segment without an index again.
         try fixture.fileSystem.remove(written.place.filePath(.offsetIndex, segment))
         let log = try restart(fixture)
-        #expect(log.repairs.firstDamagedOffset == Offset(place) && log.logEndOffset == Offset(Self.recordCount))
+        #expect(
+            log.repairs.firstDamagedOffset == Offset(place) && log.logEndOffset == Offset(Self.recordCount))
     }
 
     @Test("the segment that ends at the recovery point is not trimmed behind the batch")

@@ -235,7 +235,9 @@ struct FileWorkTests {
         for _ in 0..<steps { lane.threads.step() }
         #expect(lane.threads.laneSyncs == [])
         try lane.append(1, to: log, epoch: 1)
-        #expect(log.writtenEndOffset == Offset(log.writer.owesSteps ? 2 : 3) && (steps > 0 || log.writer.owesSteps))
+        #expect(
+            log.writtenEndOffset == Offset(log.writer.owesSteps ? 2 : 3)
+                && (steps > 0 || log.writer.owesSteps))
         lane.threads.runAll()
         lane.node.settle()
         let found = try #require(try lane.crash())

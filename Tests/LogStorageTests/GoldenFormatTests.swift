@@ -1,9 +1,10 @@
 import Base
 import Foundation
-import LogStorage
 import RecordFormat
 import SystemIO
 import Testing
+
+@testable import LogStorage
 
 /// Every file of a real Kafka's log directory that this part of the code reads: read, compared with the logs,
 /// and written back to the same bytes.

@@ -177,7 +177,9 @@ struct InventoryTests {
         var failure: String?
         repair.commit(rewrite) { failure = $0 }
         repair.end(obstacle: failure, hasNoCopy: false)
-        while failure == nil, let offset = try log(node).repairs.firstSuspectOffset { try check(node, at: offset) }
+        while failure == nil, let offset = try log(node).repairs.firstSuspectOffset {
+            try check(node, at: offset)
+        }
         return failure == nil
     }
 }

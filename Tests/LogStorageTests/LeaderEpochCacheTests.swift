@@ -1,8 +1,9 @@
 import Base
-import LogStorage
 import RecordFormat
 import SystemIO
 import Testing
+
+@testable import LogStorage
 
 /// The slow obvious cache: the epoch of every offset of a short log, one by one.
 private struct LeaderEpochModel {

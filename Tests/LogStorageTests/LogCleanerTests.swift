@@ -153,7 +153,8 @@ final class LogCleanerTests {
             if !cleaner.runNext() { break }
         }
         #expect(order.map(\.partition.topic) == ["much", "some"])
-        #expect(much.compaction.firstDirtyOffset == Offset(50) && some.compaction.firstDirtyOffset == Offset(50))
+        #expect(
+            much.compaction.firstDirtyOffset == Offset(50) && some.compaction.firstDirtyOffset == Offset(50))
         #expect(try records(in: batches(of: much)).map(\.offset) == [Offset(49)])
         #expect(try records(in: batches(of: some)).map(\.offset) == [Offset(49)])
         #expect(try records(in: batches(of: little)).count == 50)
@@ -272,7 +273,9 @@ final class LogCleanerTests {
             cleaner.maintain([second], lane: 1)
             if !cleaner.runNext() && !cleaner.runNext() { break }
         }
-        #expect(first.compaction.firstDirtyOffset == Offset(50) && second.compaction.firstDirtyOffset == Offset(60))
+        #expect(
+            first.compaction.firstDirtyOffset == Offset(50)
+                && second.compaction.firstDirtyOffset == Offset(60))
     }
 
     @Test("after stop nothing is begun and what was offered is let go")

@@ -154,7 +154,9 @@ struct OffloadedRollTests {
         let first = next.path + "/00000000000000000000"
         #expect(
             fixture.disk.allPaths.filter { $0.hasPrefix(next.path + "/") }
-                == [first + ".index", first + ".log", first + ".timeindex", next.path + "/partition.metadata"])
+                == [
+                    first + ".index", first + ".log", first + ".timeindex", next.path + "/partition.metadata",
+                ])
     }
 
     @Test("the appends after a roll that hangs count towards the congestion of the disk")

@@ -32,7 +32,8 @@ struct ProducerRetryTests {
             let segment = try #require(try log.tiering.closedSegment(at: .zero, .blocking))
             let replica = try fixture.open(number: 1)
             let stored = ProducerSnapshotFile.encode(segment.producers)
-            try replica.tiering.restart(at: Offset(5), producers: try ProducerSnapshotFile.decode(bytes: stored))
+            try replica.tiering.restart(
+                at: Offset(5), producers: try ProducerSnapshotFile.decode(bytes: stored))
             return replica
         case .restart: _ = try log.close()
         case .crash, .rollAndCrash: log.abandon()

@@ -6,8 +6,8 @@ import SimulationKit
 import SystemIO
 import Testing
 
-@testable import RaftController
 @testable import LogStorage
+@testable import RaftController
 
 /// What was answered, as a client would remember it.
 private struct Promises {

@@ -5,8 +5,8 @@ import RecordFormat
 import SimulationKit
 import SystemIO
 
-@testable import RaftController
 @testable import LogStorage
+@testable import RaftController
 
 /// A controller on a simulated disk, started anew at will.
 final class ControllerFixture {

@@ -1,13 +1,13 @@
 import Base
 import ClusterMetadata
 import KafkaProtocol
-import LogStorage
 import RaftConsensus
 import RecordFormat
 import SimulationKit
 import SystemIO
 import Testing
 
+@testable import LogStorage
 @testable import RaftController
 
 @Suite("The controller on its log")

@@ -4,8 +4,8 @@ import SimulationKit
 import SystemIO
 import Testing
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 /// A broker that follows broker 2, whose answers the tests write.
 final class FollowerFixture {

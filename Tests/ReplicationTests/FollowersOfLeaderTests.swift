@@ -2,8 +2,8 @@ import RecordFormat
 import SimulationKit
 import Testing
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 @Suite("A leader and its followers")
 struct FollowersOfLeaderTests {

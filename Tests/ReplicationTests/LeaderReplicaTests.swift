@@ -3,8 +3,8 @@ import SimulationKit
 import SystemIO
 import Testing
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 @Suite("A partition that is led here")
 struct LeaderReplicaTests {

@@ -283,7 +283,8 @@ struct PurgedTombstoneTests {
         #expect(three.copyCount == copyCount)
         #expect(try scrub() == 1)
         #expect(
-            try one.fixture.disk.writtenBytes(purgedPath) == PurgedOffsetFile.encode(one.log.compaction.purgedEndOffset))
+            try one.fixture.disk.writtenBytes(purgedPath)
+                == PurgedOffsetFile.encode(one.log.compaction.purgedEndOffset))
     }
 
     @Test("a purged end offset of format version 5 is read, and gets its checksum without a report of damage")

@@ -3,8 +3,8 @@ import RecordFormat
 import SimulationKit
 import SystemIO
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 /// A lane's replicas on a simulated disk.
 final class ReplicaFixture {

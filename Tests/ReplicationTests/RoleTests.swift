@@ -2,8 +2,8 @@ import RecordFormat
 import SimulationKit
 import Testing
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 /// Each pair of what the metadata says and what the broker is, carried out, and compared with its row of
 /// `RoleStep`.

@@ -4,8 +4,8 @@ import SimulationKit
 import SystemIO
 import Testing
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 /// Broker 1 leads a partition, and pushes it to broker 2. The tests carry the messages.
 final class StreamFixture {

@@ -185,7 +185,8 @@ extension JournalSimulation {
         model.removeRecords(from: 0)
         let manager = lanes[model.laneIndex].manager
         attach(
-            try manager.createAndWait(model.partition, topicID: model.topicID, settings: model.settings), to: model)
+            try manager.createAndWait(model.partition, topicID: model.topicID, settings: model.settings),
+            to: model)
     }
 
     // MARK: Compaction, moves and checkpoints
@@ -201,7 +202,9 @@ extension JournalSimulation {
                 try checkpoint(laneIndex: model.laneIndex)
             } while checkpointRounds[model.laneIndex] != nil && !isTroubled
         }
-        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(model.settings) else { return }
+        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(model.settings) else {
+            return
+        }
         model.allowCompaction(below: cleanability.endOffset.rawValue)
         try runCleaning(log, try log.compaction.plan(cleanability))
         guard !isTroubled else { return }

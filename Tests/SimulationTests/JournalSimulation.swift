@@ -357,7 +357,9 @@ final class JournalSimulation {
         census.note(log.writer, "writer")
         census.note(log.writer.durability, "durability")
         census.note(log.writer.executor, "executor")
-        if let journaled = log.writer.durability.journaled { census.note(journaled.journal.shared, "journal") }
+        if let journaled = log.writer.durability.journaled {
+            census.note(journaled.journal.shared, "journal")
+        }
     }
 
     // MARK: Coverage

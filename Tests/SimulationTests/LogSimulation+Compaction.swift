@@ -57,7 +57,10 @@ extension LogSimulation {
         try finishFileWork()
         swap.isRunning = true
         do {
-            guard try log.compaction.commit(group, of: round.plan, then: { [unowned self] in swap = (false, $0) }) else {
+            guard
+                try log.compaction.commit(
+                    group, of: round.plan, then: { [unowned self] in swap = (false, $0) })
+            else {
                 swap.isRunning = false
                 return endRound(because: .cancelled)
             }
@@ -88,7 +91,9 @@ extension LogSimulation {
             log.advanceHighWatermark(to: Offset(model.highWatermark))
             try checkpoint()
         }
-        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(settings) else { return }
+        guard let cleanability = try log.compaction.cleanability(), cleanability.isDue(settings) else {
+            return
+        }
         note("compaction of \(cleanability.firstDirtyOffset) to \(cleanability.endOffset)")
         try check(
             cleanability.endOffset.rawValue <= model.endOffset,

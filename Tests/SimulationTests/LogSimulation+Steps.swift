@@ -44,7 +44,9 @@ extension LogSimulation {
     /// What the log says of its own progress may only grow, and is what must survive.
     func noteProgress() throws {
         // A log that never held a record is nowhere but in the metadata.
-        if !log.state.isUnsaved && !log.writer.durability.progress.hasUnsyncedFiles && directory.failure == nil {
+        if !log.state.isUnsaved && !log.writer.durability.progress.hasUnsyncedFiles
+            && directory.failure == nil
+        {
             existence = .there
         }
         try noteRetention()
@@ -225,7 +227,9 @@ extension LogSimulation {
     private func read() throws {
         note("read")
         try compareRecords()
-        if log.writtenEndOffset == log.logEndOffset, !log.truncationState.awaitsReplay { try compareDerived() }
+        if log.writtenEndOffset == log.logEndOffset, !log.truncationState.awaitsReplay {
+            try compareDerived()
+        }
     }
 
     /// Deletes the log, at once or not to be found by the next start, and begins another.

@@ -49,7 +49,8 @@ struct DeviceThreadsTests {
     @Test("writes are offloaded only if the directories are on several devices")
     func offloading() throws {
         func offloads(_ paths: String...) throws -> Bool {
-            try NodeAppendQueues(.auto, laneCount: 2, paths: paths).make(log: .silent).threadUse == .forAllCalls
+            try NodeAppendQueues(.auto, laneCount: 2, paths: paths).make(log: .silent).threadUse
+                == .forAllCalls
         }
         #expect(try !offloads(".", "absent/too"))
         #expect(try offloads("absent", "/proc/absent"))

@@ -9,7 +9,8 @@ private let storingTargets: Set<String?> = [
 /// each with its number of such calls.
 private let otherRemovals: [String: Int] = [
     // Indexes, producer snapshots and small files.
-    "LogSegment.swift": 1, "MappedIndex.swift": 1, "TransactionIndex.swift": 1, "ProducerSnapshots.swift": 2,
+    "SegmentFiles.swift": 1, "MappedIndex.swift": 1, "TransactionIndex.swift": 1,
+    "ProducerSnapshots.swift": 2,
     "TransactionIndexWrite.swift": 1, "IndexSwap.swift": 1, "JournalFence.swift": 1,
     "AtomicFile.swift": 2, "BrokerEpochFile.swift": 1, "CleanShutdownMarker.swift": 1,
     "PartitionMetadata.swift": 1, "DiskProbe.swift": 1, "RemoteCache.swift": 2,

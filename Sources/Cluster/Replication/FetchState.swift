@@ -31,7 +31,8 @@ struct FetchState {
         let log = replica.log
         return last.fetchOffset != log.logEndOffset || last.currentLeaderEpoch != replica.leaderEpoch
             || last.lastFetchedEpoch != log.latestLeaderEpoch ?? .none
-            || last.logStartOffset != log.checkpoints.confirmedLogStartOffset || last.topicID != replica.topicID
+            || last.logStartOffset != log.checkpoints.confirmedLogStartOffset
+            || last.topicID != replica.topicID
             || last.syncedEndOffset != replica.durableEndOffset
     }
 

@@ -76,7 +76,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     var waitsForRepair: Bool {
         guard beganDamaged, let nodeID = fetcher?.context.nodeID else { return false }
         let inSync = assignment.inSyncReplicas
-        return !inSync.contains(nodeID) && inSync.count >= assignment.neededInSyncReplicas && log.repairs.awaitsRepair
+        return !inSync.contains(nodeID) && inSync.count >= assignment.neededInSyncReplicas
+            && log.repairs.awaitsRepair
     }
 
     /// Whether all of the log is in its file. Only then may the leader be told where it ends.

@@ -179,7 +179,8 @@ extension LeaderReplica {
         }
         guard progress.fetchOffset <= log.writtenEndOffset else { throw outOfRange(progress.fetchOffset) }
         followers[index].recordProgress(
-            progress, leaderEndOffset: log.writtenEndOffset, purgeCount: log.compaction.purgeCount, isSynced: isSynced,
+            progress, leaderEndOffset: log.writtenEndOffset, purgeCount: log.compaction.purgeCount,
+            isSynced: isSynced,
             now: now)
         updateCount(index, now: now)
         proposeAddition(index, now)

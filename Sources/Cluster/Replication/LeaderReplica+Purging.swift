@@ -34,7 +34,8 @@ extension LeaderReplica {
         guard progress.fetchOffset < log.compaction.purgedEndOffset, !progress.isLogEmpty else { return nil }
         let follower = followers.first { $0.nodeID == progress.nodeID }
         let isCopyCurrent =
-            follower?.brokerEpoch == progress.brokerEpoch && follower?.copyPurgeCount == log.compaction.purgeCount
+            follower?.brokerEpoch == progress.brokerEpoch
+            && follower?.copyPurgeCount == log.compaction.purgeCount
         return isCopyCurrent ? nil : .wholeLog
     }
 

@@ -29,7 +29,8 @@ extension ReplicaFetcher {
         applyWhenSettled(fetched, asked, replica, now, attemptsLeft: Self.truncationAttemptLimit)
     }
 
-    /// The first attempt has the truncation planned, and the second uses the plan, unless the log has changed.
+    /// The first attempt has the truncation planned, and the second uses the plan, unless the log has
+    /// changed.
     private static let truncationAttemptLimit = 4
 
     /// After a failover hundreds of logs may diverge. Each is truncated in a turn of its own.
@@ -38,7 +39,8 @@ extension ReplicaFetcher {
         _ now: Duration, attemptsLeft: Int
     ) {
         pauseForFileWork(replica, now) { [self] in
-            guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.fetchOffset == replica.log.logEndOffset
+            guard asked.currentLeaderEpoch == replica.leaderEpoch,
+                asked.fetchOffset == replica.log.logEndOffset
             else { return }
             change(replica, now) { () throws(LogError) in
                 do throws(LogError) {

@@ -253,7 +253,9 @@ public final class ReplicaManager {
     @discardableResult
     public func retry() -> [RoleChange] {
         logs.retryDeletions()
-        for case .follower(let follower) in replicas.values { try? follower.log.checkpoints.retryLogStartWrite() }
+        for case .follower(let follower) in replicas.values {
+            try? follower.log.checkpoints.retryLogStartWrite()
+        }
         var changes: [RoleChange] = []
         for (partition, waiting) in postponed {
             let change = apply(waiting.assignment, nodeID: waiting.nodeID)

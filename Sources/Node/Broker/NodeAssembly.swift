@@ -154,7 +154,8 @@ final class NodeAssembly: @unchecked Sendable {
             let logLane = LogLane(
                 queue: try platform.makeAppendQueue(lane), timeSource: clock,
                 journals: platform.journals,
-                syncDelayMilliseconds: configuration.settings[BrokerSettings.syncDelayMilliseconds], seed: SystemRandom.seed())
+                syncDelayMilliseconds: configuration.settings[BrokerSettings.syncDelayMilliseconds],
+                seed: SystemRandom.seed())
             let logs = LogManager(store: store, lane: logLane)
             let replicas = ReplicaManager(
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)

@@ -167,7 +167,9 @@ enum LogDirectoryHandlers {
             .sorted {
                 ($0.partition.topic, $0.partition.partition) < ($1.partition.topic, $1.partition.partition)
             }
-        context.broker.gather(wishes, partition: { $0.partition }, lost: Outcome(.replicaNotAvailable, { true })) {
+        context.broker.gather(
+            wishes, partition: { $0.partition }, lost: Outcome(.replicaNotAvailable, { true })
+        ) {
             broker, wish in
             Outcome(move(wish, broker), broker.core.logs.awaitAnnouncement(of: wish.partition))
         } done: { outcomes in
@@ -201,7 +203,9 @@ enum LogDirectoryHandlers {
             .filter { accepted.contains($0.path) }
         if targets.isEmpty { return then(errors) }
         let sync = { @Sendable in
-            let errors = outcomes.map { $0.error != .none || $0.isAnnounced() ? $0.error : .kafkaStorageError }
+            let errors = outcomes.map {
+                $0.error != .none || $0.isAnnounced() ? $0.error : .kafkaStorageError
+            }
             let failed = targets.filter { directory in
                 do throws(IOError) {
                     try directory.fileSystem.syncDirectory(directory.path)

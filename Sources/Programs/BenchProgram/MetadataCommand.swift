@@ -65,7 +65,9 @@ struct MetadataCommand {
 
         func settle() {
             manager.lane.turn(.requestsHandled)
-            while manager.lane.queue.pendingCount > 0 { manager.lane.turn(.completions(waitNanoseconds: nil)) }
+            while manager.lane.queue.pendingCount > 0 {
+                manager.lane.turn(.completions(waitNanoseconds: nil))
+            }
         }
 
         func stop() {

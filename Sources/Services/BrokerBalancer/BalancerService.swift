@@ -151,7 +151,8 @@ package final class BalancerService: LaneService, TimerHandler {
     private func sample(_ leader: LeaderReplica, into load: inout LaneLoad) {
         var found = measure(leader.log)
         if leader.log.isTiered {
-            found.uploadedByteCount = found.byteCount - leader.log.tiering.tail(core.coldReads.access).byteCount
+            found.uploadedByteCount =
+                found.byteCount - leader.log.tiering.tail(core.coldReads.access).byteCount
         }
         let change = leader.meter.takeChange(found, isLeader: true, isExact: false, now: core.monotonicTime)
         add(change, of: leader.assignment, to: &load)

@@ -199,7 +199,9 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
 
     private func repair(_ log: PartitionLog, _ current: Case) {
         let (partition, askedCount) = (log.partition, current.giveUps.count)
-        guard !log.repairs.damagedParts.isEmpty || log.repairs.repairObstacle != nil else { return close(partition) }
+        guard !log.repairs.damagedParts.isEmpty || log.repairs.repairObstacle != nil else {
+            return close(partition)
+        }
         invariant(current.stage == .running, "\(partition) is repaired outside of its turn")
         let loss: RepairAttempt.PermittedLoss =
             askedCount == 0 ? .nothing : current.giveUps.contains(where: \.isForced) ? .unreachable : .certain

@@ -86,7 +86,9 @@ final class RepairAttempt {
     func start() {
         // A cancelled compaction still removes its files, whose names the rewrite uses.
         if core.cleaner?.isBusy(with: log.partition) == true { return wait(for: "compaction", then: start) }
-        guard log.repairs.lacksRecords, log.configuration.cleanupPolicy.contains(.compact) else { return advance() }
+        guard log.repairs.lacksRecords, log.configuration.cleanupPolicy.contains(.compact) else {
+            return advance()
+        }
         let offset = log.repairs.firstDamagedOffset ?? log.logStartOffset
         copies.survey(at: offset) { [self] in chooseSource($0, forDamageAt: offset) }
     }

@@ -101,7 +101,9 @@ public final class LogManager {
     /// The journal is gone, so another crash would cut the log there, with all records appended since.
     private func checkpointDamage(of log: PartitionLog) throws(LogError) {
         // Doubt is stored at once too, because the next start would trust the rebuilt indexes.
-        guard log.checkpoints.recoveryPoint < log.logEndOffset || log.repairs.hasDoubtfulProducers else { return }
+        guard log.checkpoints.recoveryPoint < log.logEndOffset || log.repairs.hasDoubtfulProducers else {
+            return
+        }
         do throws(LogError) {
             let point = try log.checkpoints.prepare()
             note(point, of: log)

@@ -53,7 +53,8 @@ extension PartitionLog {
         guard writer.executor.mayBlock else {
             requestSync()
             return when(
-                { [self] in syncedEndOffset == logEndOffset && isSettled(leavingJournal: false) }, then: report)
+                { [self] in syncedEndOffset == logEndOffset && isSettled(leavingJournal: false) },
+                then: report)
         }
         do throws(LogError) { try awaitSynced() } catch { return then(error) }
         report()
@@ -167,7 +168,8 @@ extension PartitionLog {
             writer.durability.noteSynced()
             try segment.files.resume()
             writer.active.storeEntries()
-            try SegmentEditor(segment, configuration).seal(trims: false, deferring: shared.map { _ in FileSyncs() })
+            try SegmentEditor(segment, configuration).seal(
+                trims: false, deferring: shared.map { _ in FileSyncs() })
         }
         if let draft = snapshots.draft(of: producers, at: logEndOffset, in: place) {
             try draft.write(sync: shared == nil)

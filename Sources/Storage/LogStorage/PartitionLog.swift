@@ -48,7 +48,9 @@ public final class PartitionLog {
     public init(_ recovered: RecoveredPartition, lane: LogLane) {
         let contents = recovered.contents
         (partition, topicID, damage) = (recovered.opening.partition, contents.topicID, contents.damage)
-        (configuration, place, directory) = (recovered.opening.configuration, recovered.place, recovered.directory)
+        (configuration, place, directory) = (
+            recovered.opening.configuration, recovered.place, recovered.directory
+        )
         self.lane = lane
         logger = directory.logger.named("log")
         state = contents.pendingCreation != nil ? .new : contents.isUntouched ? .untouched : .changed
@@ -68,7 +70,8 @@ public final class PartitionLog {
         // Add jitter, so that logs created or opened together do not all roll at the same time.
         fill.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
         let durability = LogDurability(
-            active, endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, lane.queue, disk)
+            active, endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, lane.queue,
+            disk)
         writer = LogWriter(active, fill, durability, lane.executor(for: partition, in: directory))
         writer.log = self
         for segment in segments.all { segment.distrustOffsets() }
@@ -239,7 +242,9 @@ public final class PartitionLog {
     /// Begins a roll, so that the active segment can be uploaded or compacted, unless the disk is busy.
     /// - Parameter then: is called when no roll is left, whatever has become of it.
     public func rollUnlessBusy(then: @escaping () -> Void = {}) throws(LogError) {
-        if directory.activity.pace == .normal, !isLeavingLane, !fileWork.hasJobs { try beginRoll(now: lane.now) }
+        if directory.activity.pace == .normal, !isLeavingLane, !fileWork.hasJobs {
+            try beginRoll(now: lane.now)
+        }
         when({ [self] in writer.rollCount == 0 }, then: then)
     }
 
@@ -302,7 +307,9 @@ public final class PartitionLog {
             [
                 LogField("partition", partition), LogField("fromOffset", lostFrom), LogField("reason", error),
             ])
-        if writer.state != .failed { truncation.discardLostAppends(producers: (step as? RollStep)?.producers) }
+        if writer.state != .failed {
+            truncation.discardLostAppends(producers: (step as? RollStep)?.producers)
+        }
         observer?.logLostAppends(self, from: lostFrom, because: error)
     }
 

@@ -20,7 +20,10 @@ final class LaneProcess {
     /// Whether the machine has lost its power in the middle of a turn.
     var hasLostPower: () -> Bool = { false }
     /// Fails the simulation if a lane waits for the disk while `isServing`.
-    private(set) lazy var laneRule = LaneRule { [unowned self] in if survey($0) { return }; simulation.fail("process \(id): \($0)") }
+    private(set) lazy var laneRule = LaneRule { [unowned self] in
+        if survey($0) { return }
+        simulation.fail("process \(id): \($0)")
+    }
     var isServing: () -> Bool = { false }
     /// When the simulation runs its next turn without a cause from outside.
     private var alarm = UInt64.max
@@ -73,7 +76,9 @@ final class LaneProcess {
     }
 
     /// The same for work that stands for that of another thread, and so may wait for the disk.
-    func runOnAnotherThread(_ body: @escaping () -> Void) { run { [unowned self] in laneRule.run(onLane: false, body) } }
+    func runOnAnotherThread(_ body: @escaping () -> Void) {
+        run { [unowned self] in laneRule.run(onLane: false, body) }
+    }
 
     private func runTurns() {
         var count = 0

@@ -29,7 +29,9 @@ final class SimulatedMemoryPressure {
             submit: { _, job in
                 guard let simulation = process?.simulation else { return false }
                 simulation.loadCount += 1
-                simulation.schedule(after: simulation.random.next() % 5_000_000) { process?.runOnAnotherThread(job) }
+                simulation.schedule(after: simulation.random.next() % 5_000_000) {
+                    process?.runOnAnotherThread(job)
+                }
                 return true
             }, trustNanoseconds: trust, takesPauses: false)
     }

@@ -1,6 +1,6 @@
 import Base
 import ClusterMetadata
-import LogStorage
+import RaftController
 import RecordFormat
 import Replication
 import Settings
@@ -9,6 +9,7 @@ import SystemIO
 
 @testable import Broker
 @testable import BrokerCore
+@testable import LogStorage
 @testable import Transport
 
 /// A node of the cluster: the `NodeAssembly` of a broker process, on a simulated disk, clock and network.

@@ -43,7 +43,8 @@ struct DamageSimulationTests {
     @Test("a leader that moves its log start behind its damage is found")
     func plantedLogStart() throws {
         try expectFinding("the last intact copy") { log, node in
-            guard let end = log.repairs.damagedRanges.last?.upperBound, node.leader(of: log.partition) != nil else {
+            guard let end = log.repairs.damagedRanges.last?.upperBound, node.leader(of: log.partition) != nil
+            else {
                 return
             }
             try? log.advanceLogStart(to: min(end, log.highWatermark))

@@ -1,7 +1,8 @@
-import LogStorage
 import RecordFormat
 import SimulationKit
 import SystemIO
+
+@testable import LogStorage
 
 /// A file in a log directory, outside the folder of the metadata log.
 struct StoredFile {

@@ -116,7 +116,8 @@ struct DiskSurvey {
             copy.segments = (segments[partition] ?? []).flatMap {
                 FoundBatch.all(in: disk.writtenBytes($0.path))
             }
-            if !copy.segments.isEmpty, let tail = server.node?.log(of: partition)?.writer.durability.tailContents?.bytes
+            if !copy.segments.isEmpty,
+                let tail = server.node?.log(of: partition)?.writer.durability.tailContents?.bytes
             {
                 copy.segments += FoundBatch.all(in: [UInt8](copying: tail.bytes))
             }

@@ -3,8 +3,8 @@ import RecordFormat
 import SimulationKit
 import SystemIO
 
-@testable import Replication
 @testable import LogStorage
+@testable import Replication
 
 /// A machine: its disk outlives the processes on it.
 final class SimulatedMachine {

@@ -4,8 +4,8 @@ import RecordFormat
 import SimulationKit
 import Testing
 
-@testable import RaftController
 @testable import LogStorage
+@testable import RaftController
 
 /// Controllers of several nodes, each on a disk of its own, over a network that loses, doubles, delays and
 /// reorders messages and falls apart; nodes that lose their power, are killed and stand still; clients that

@@ -43,7 +43,8 @@ package final class ReplicaMover: @unchecked Sendable {
     }
 
     /// Has a replica moved to the log directory at `path`; nothing is to be done where it is there already.
-    /// The move survives a restart, and a power loss once it is announced and the directory at `path` is synced.
+    /// The move survives a restart, and a power loss once it is announced and the directory at `path` is
+    /// synced.
     package func move(_ partition: TopicPartition, to path: String) -> ErrorCode {
         // After a restart, only the name of a copy's directory tells which partition it belongs to.
         let name = LogLayout.directoryName(partition, .future, id: (0, 0))

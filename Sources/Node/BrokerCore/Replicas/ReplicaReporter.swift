@@ -118,7 +118,9 @@ package final class ReplicaReporter: @unchecked Sendable {
     }
 
     /// The partitions whose logs have `Shortfall.lateStart`.
-    var lateStarts: [TopicPartition] { watches.map(\.0).filter { core.logs[$0]?.retention.startsLate == true } }
+    var lateStarts: [TopicPartition] {
+        watches.map(\.0).filter { core.logs[$0]?.retention.startsLate == true }
+    }
 
     // MARK: What is due
 

@@ -3,8 +3,8 @@ internal import RecordFormat
 internal import SystemIO
 
 /// The first stage of an append, on the lane: it validates the batches, gives them offsets, updates the
-/// producers and leader epochs, and queues them in the `LogWriter`. It touches no file. A refusal comes before
-/// the offsets, and leaves no trace.
+/// producers and leader epochs, and queues them in the `LogWriter`. It touches no file. A refusal comes
+/// before the offsets, and leaves no trace.
 struct LogAppender {
     let log: PartitionLog
 
@@ -154,7 +154,8 @@ struct LogAppender {
             else { return nil }
             return LogAppendResult(
                 firstOffset: duplicate.firstOffset, lastOffset: duplicate.lastOffset,
-                logAppendTime: log.configuration.timestampType == .logAppendTime ? duplicate.timestamp : .none,
+                logAppendTime: log.configuration.timestampType == .logAppendTime
+                    ? duplicate.timestamp : .none,
                 isDuplicate: true)
         } catch {
             throw .producer(error)
@@ -218,8 +219,9 @@ struct LogAppender {
 
     /// Hands the batches to the writer, and asks for the sync that the caller or the topic wants.
     @inline(__always)
-    private func queue(_ batches: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool, mayDefer: Bool)
-    {
+    private func queue(
+        _ batches: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool, mayDefer: Bool
+    ) {
         let (writer, durability) = (log.writer, log.writer.durability)
         if durably { durability.wantSync(through: endOffset, mayDelay: mayDelay) }
         writer.append(batches, endOffset: endOffset, mayStayInMemory: durably && mayDefer)

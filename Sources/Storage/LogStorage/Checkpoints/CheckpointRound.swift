@@ -9,8 +9,8 @@ internal import SystemIO
 ///   producer snapshot.
 /// - `syncLogs`, on any thread, syncs those indexes and snapshots.
 /// - `LogManager.applyRound`, on the lane, waits for the journal to retire the logs' entries, has the
-///   snapshots renamed and new leader epochs written as file work, and then records the recovery points in memory. It skips logs that were
-///   truncated or closed meanwhile.
+///   snapshots renamed and new leader epochs written as file work, and then records the recovery points in
+///   memory. It skips logs that were truncated or closed meanwhile.
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///
@@ -149,11 +149,14 @@ struct CheckpointPart {
     /// Gives the producer snapshot its final name or removes it, and writes new leader epochs, as file work.
     /// - Parameter point: nil if the log is left out of the checkpoint.
     fileprivate func writeFiles(for point: RecoveryPoint?, then: @escaping (LogError?) -> Void) {
-        let hasEpochs = recoveryPoint != nil && point.map { log.checkpoints.hasUnwrittenEpochs(below: $0.recoveryPoint) } == true
+        let hasEpochs =
+            recoveryPoint != nil
+            && point.map { log.checkpoints.hasUnwrittenEpochs(below: $0.recoveryPoint) } == true
         guard hasEpochs || snapshot != nil else { return then(nil) }
         let (snapshot, epochs) = (snapshot, hasEpochs ? log.leaderEpochs : nil)
         // A roll may have written a newer one meanwhile.
-        let installs = point != nil && log.snapshots.newestOffset ?? Offset(-1) < snapshot?.offset ?? Offset(-1)
+        let installs =
+            point != nil && log.snapshots.newestOffset ?? Offset(-1) < snapshot?.offset ?? Offset(-1)
         let work = { @Sendable (place: LogPlace) in
             if installs { try snapshot?.install(in: place) } else { snapshot?.discard() }
             if let epochs { try place.write(epochs) }

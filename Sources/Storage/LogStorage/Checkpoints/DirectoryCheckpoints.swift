@@ -13,7 +13,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         public var recoveryPoint: Offset?
         public var logStartOffset: Offset?
         public var highWatermark: Offset?
-        public var firstDirtyOffset: Offset?
+        var firstDirtyOffset: Offset?
         /// Nil for a log that another broker has left, until its first checkpoint.
         var inventory: LogInventory? = LogInventory()
 
@@ -160,7 +160,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
     /// Lowers the partition's recovery point, cleaner offset and high watermark to at most `offset`, durably.
     /// After a truncation the offsets from there on are reused for records that are not yet synced, compacted
     /// or replicated.
-    public func lowerRecoveryPoint(of partition: TopicPartition, to offset: Offset) throws(LogError) {
+    func lowerRecoveryPoint(of partition: TopicPartition, to offset: Offset) throws(LogError) {
         let (lowered, mustWrite) = state.withLock { state in
             for field in [\Offsets.firstDirtyOffset, \.recoveryPoint, \.highWatermark] {
                 guard let known = state.offsets[partition]?[keyPath: field], known > offset else { continue }

@@ -53,7 +53,8 @@ public struct LogCheckpoints {
         let hasSnapshot = recoveryPoint == log.logEndOffset && log.producers.count > 0
         nonisolated(unsafe) var indexes = UnsyncedIndexes(of: log.segments.active)
         let (epochs, failure) = (withEpochs ? log.leaderEpochs : nil, indexes.failure)
-        let snapshot = hasSnapshot ? log.snapshots.draft(of: log.producers, at: recoveryPoint, in: log.place) : nil
+        let snapshot =
+            hasSnapshot ? log.snapshots.draft(of: log.producers, at: recoveryPoint, in: log.place) : nil
         let work = { @Sendable (place: LogPlace) in
             if let epochs { try place.write(epochs) }
             if let failure { throw failure }
@@ -72,7 +73,7 @@ public struct LogCheckpoints {
     }
 
     /// Tells the log that `point` is durably checkpointed, so that it can drop older epochs and snapshots.
-    public func noteWritten(_ point: RecoveryPoint) throws(LogError) {
+    func noteWritten(_ point: RecoveryPoint) throws(LogError) {
         log.checkpointed.noteWritten(point)
         // Drop the leader epochs below the log start offset now that this offset is on disk. Before that, a
         // crash would have restored the old log start offset, whose epochs are still needed.
@@ -99,7 +100,9 @@ public struct LogCheckpoints {
     func afterRetirement(through sequence: UInt64, _ step: @escaping () -> Void) {
         guard let journal else { return step() }
         journal.shared.retire(through: sequence)
-        journal.watch(until: { [unowned journal] in journal.isRetired(sequence) }) { log.fileWork.after(step) }
+        journal.watch(until: { [unowned journal] in journal.isRetired(sequence) }) {
+            log.fileWork.after(step)
+        }
     }
 
     /// Blocks until the frames up to `sequence` are retired, which needs the other lanes too.

@@ -1,8 +1,8 @@
 /// A pending write of a log start offset to its checkpoint file. DeleteRecords must wait for this write
 /// before it responds, or a crash would bring the deleted records back.
 ///
-/// The thread that owns the log calls `PartitionLog.advanceLogStart`, then `LogCheckpoints.noteLogStart`, which
-/// returns this value. Another thread calls `write`, because that call waits for the disk.
+/// The thread that owns the log calls `PartitionLog.advanceLogStart`, then `LogCheckpoints.noteLogStart`,
+/// which returns this value. Another thread calls `write`, because that call waits for the disk.
 public struct LogStartWrite: Sendable {
     /// The log directory whose checkpoint file `write` replaces.
     public let directoryPath: String

@@ -9,18 +9,18 @@ public import RecordFormat
 /// - The records from `endOffset` on may not be compacted yet.
 ///
 /// `endOffset` is always the base offset of a segment, because only whole segments are compacted.
-public struct Cleanability: Sendable, Equatable {
-    public let firstDirtyOffset: Offset
-    public let endOffset: Offset
+struct Cleanability: Sendable, Equatable {
+    let firstDirtyOffset: Offset
+    let endOffset: Offset
     /// The number of leading segments that end at or before `endOffset`.
     let segmentCount: Int
-    public let cleanByteCount: Int64
-    public let dirtyByteCount: Int64
+    let cleanByteCount: Int64
+    let dirtyByteCount: Int64
     /// Whether a dirty record is older than `max.compaction.lag.ms`.
-    public let isOverdue: Bool
+    let isOverdue: Bool
 
     /// The share of bytes that are dirty: 0 ... 1.
-    public var dirtyRatio: Double {
+    var dirtyRatio: Double {
         let total = cleanByteCount + dirtyByteCount
         return total == 0 ? 0 : Double(dirtyByteCount) / Double(total)
     }

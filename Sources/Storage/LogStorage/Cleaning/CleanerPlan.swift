@@ -22,9 +22,9 @@ struct ActiveProducer: Sendable {
 
 /// The inputs of a compaction round. They are copied on the lane (thread) that owns the log, so that
 /// compaction can run on another thread while the log is appended to and read.
-public struct CleanerPlan: Sendable {
-    public let partition: TopicPartition
-    public let cleanability: Cleanability
+struct CleanerPlan: Sendable {
+    let partition: TopicPartition
+    let cleanability: Cleanability
     let directory: LogDirectory
     /// The path of the partition directory when the plan was made.
     let path: String
@@ -42,7 +42,7 @@ public struct CleanerPlan: Sendable {
     let mayPurge: Bool
     /// The high watermark at planning time. The markers of all transactions in `sources` lie below it.
     let highWatermark: Offset
-    public let cancellation: CleaningCancellation
+    let cancellation: CleaningCancellation
 
     func filePath(_ kind: LogFileKind, _ baseOffset: Offset, suffix: LogFileSuffix? = nil) -> String {
         LogLayout.path(path, LogLayout.fileName(kind, baseOffset, suffix: suffix))
@@ -84,7 +84,7 @@ public struct CleanerPlan: Sendable {
 
 /// A compacted segment that is written and synced as `.cleaned` files. It has not yet replaced the segments
 /// that it was made from (its sources).
-public struct CleanedGroup: Sendable {
+struct CleanedGroup: Sendable {
     let baseOffset: Offset
     /// The base offset of the segment that follows the replaced segments. The compacted segment ends exactly
     /// there, unless the replaced segments already ended with an offset gap.
@@ -158,16 +158,16 @@ public struct CleanedGroup: Sendable {
 }
 
 /// The statistics of a finished compaction round.
-public struct CleaningSummary: Sendable, Equatable {
+struct CleaningSummary: Sendable, Equatable {
     /// The offset up to which the log was compacted; the next round begins here.
-    public internal(set) var endOffset = Offset.zero
-    public internal(set) var keyCount = 0
-    public internal(set) var readByteCount: Int64 = 0
-    public internal(set) var keptByteCount: Int64 = 0
-    public internal(set) var readRecordCount = 0
-    public internal(set) var keptRecordCount = 0
+    internal(set) var endOffset = Offset.zero
+    internal(set) var keyCount = 0
+    internal(set) var readByteCount: Int64 = 0
+    internal(set) var keptByteCount: Int64 = 0
+    internal(set) var readRecordCount = 0
+    internal(set) var keptRecordCount = 0
     /// The number of records that were dropped because they have no key.
-    public internal(set) var keylessRecordCount = 0
+    internal(set) var keylessRecordCount = 0
     /// The number of segments that compaction did not change and therefore did not replace.
-    public internal(set) var unchangedSegmentCount = 0
+    internal(set) var unchangedSegmentCount = 0
 }

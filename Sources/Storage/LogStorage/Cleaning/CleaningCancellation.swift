@@ -2,13 +2,13 @@ internal import Synchronization
 
 /// The cancellation flag of a compaction round. The thread that owns the log sets it, and the thread that
 /// compacts the log polls it.
-public final class CleaningCancellation: Sendable {
+final class CleaningCancellation: Sendable {
     private let flag = Atomic<Bool>(false)
 
     init() {}
 
     /// True once the round is cancelled, for example because the log was truncated or closed.
-    public var isCancelled: Bool { flag.load(ordering: .acquiring) }
+    var isCancelled: Bool { flag.load(ordering: .acquiring) }
 
     func cancel() { flag.store(true, ordering: .releasing) }
 }

@@ -3,7 +3,7 @@ public import RecordFormat
 
 /// The reason why a compaction round ended early. No data is lost: segments that were already swapped in are
 /// valid, and the others are unchanged.
-public enum CleaningError: Error, Sendable {
+enum CleaningError: Error, Sendable {
     /// The log was truncated, closed or deleted meanwhile, or the cleaner is stopping.
     case cancelled
     case log(LogError)
@@ -25,7 +25,7 @@ extension CleaningError {
 }
 
 extension CleaningError: CustomStringConvertible {
-    public var description: String {
+    var description: String {
         switch self {
         case .cancelled: "the log was truncated, closed or deleted meanwhile"
         case .log(let error): "\(error)"

@@ -14,16 +14,16 @@ internal import SystemIO
 /// values of its key.
 ///
 /// A round is used by one thread at a time; it may move to another thread between steps.
-public final class CleaningRound {
+final class CleaningRound {
     /// The result of one step of a compaction round.
-    public enum Step: Sendable {
+    enum Step: Sendable {
         /// A compacted segment is ready. The thread that owns the log must now swap it in.
         case group(CleanedGroup)
         /// The round is complete.
         case finished(CleaningSummary)
     }
 
-    public let plan: CleanerPlan
+    let plan: CleanerPlan
     private let configuration: CleanerConfiguration
     private let hasher: KeyHasher
     private let gate: CleaningGate
@@ -34,7 +34,7 @@ public final class CleaningRound {
     private var summary = CleaningSummary()
 
     /// - Parameter secret: 128 random bits for the hashes of keys.
-    public init(
+    init(
         _ plan: CleanerPlan, configuration: CleanerConfiguration, throttle: DiskThrottle,
         secret: (UInt64, UInt64)
     ) {
@@ -47,7 +47,7 @@ public final class CleaningRound {
     }
 
     /// Does the next step. After an error or `.finished` the round is over.
-    public func next() throws(CleaningError) -> Step {
+    func next() throws(CleaningError) -> Step {
         if plan.cancellation.isCancelled { throw .cancelled }
         if filter == nil { try prepare() }
         while nextGroup < groups.count {

@@ -140,7 +140,9 @@ public final class LogCleaner: Sendable {
                 let isNewlyHeld = isHeld && state.heldLanes.insert(lane).inserted
                 if !isHeld { state.heldLanes.remove(lane) }
                 let backoff = max(0, state.configuration.backoffMilliseconds)
-                let pause = isNewlyHeld || hasRolled || isLoading ? min(backoff, Self.checkpointMilliseconds) : backoff
+                let pause =
+                    isNewlyHeld || hasRolled || isLoading
+                    ? min(backoff, Self.checkpointMilliseconds) : backoff
                 state.nextLook[lane] = now.adding(milliseconds: pause)
             }
             return isHeld
@@ -177,7 +179,9 @@ public final class LogCleaner: Sendable {
     }
 
     private func isHeldByCheckpoint(_ log: PartitionLog) -> Bool {
-        guard let candidate = try? log.compaction.cleanability(afterCheckpoint: true, access(to: log)) else { return false }
+        guard let candidate = try? log.compaction.cleanability(afterCheckpoint: true, access(to: log)) else {
+            return false
+        }
         return candidate.isDue(log.configuration)
     }
 
@@ -187,7 +191,9 @@ public final class LogCleaner: Sendable {
         var best: (log: PartitionLog, cleanability: Cleanability)?
         for log in logs {
             do throws(LogError) {
-                guard let candidate = try log.compaction.cleanability(access(to: log)), candidate.isDue(log.configuration) else {
+                guard let candidate = try log.compaction.cleanability(access(to: log)),
+                    candidate.isDue(log.configuration)
+                else {
                     if !log.fileWork.hasJobs { log.cleaning.loadCount = 0 }
                     continue
                 }
@@ -200,7 +206,8 @@ public final class LogCleaner: Sendable {
         guard let best else { return nil }
         do throws(LogError) {
             return CleaningRound(
-                try best.log.compaction.plan(best.cleanability, access(to: best.log)), configuration: configuration,
+                try best.log.compaction.plan(best.cleanability, access(to: best.log)),
+                configuration: configuration,
                 throttle: throttle,
                 secret: secret())
         } catch {
@@ -213,7 +220,8 @@ public final class LogCleaner: Sendable {
         log.fileWork.access(afterLoads: log.cleaning.loadCount)
     }
 
-    /// Logs why compaction skips a log, or loads what the next search needs. Closed logs and offline directories are skipped silently.
+    /// Logs why compaction skips a log, or loads what the next search needs. Closed logs and offline
+    /// directories are skipped silently.
     private func note(_ error: LogError, of log: PartitionLog) {
         switch error {
         case .directoryOffline, .closed, .awaitsFileWork: return

@@ -3,24 +3,24 @@ public import RecordFormat
 internal import SystemIO
 
 /// Compaction of a log. The lane (thread) that owns the log plans a round, and a background thread writes the
-/// compacted segments (`CleaningRound`). The lane then swaps them in, one at a time. A swap is rejected if the
-/// segments to replace have changed since the plan was made.
+/// compacted segments (`CleaningRound`). The lane then swaps them in, one at a time. A swap is rejected if
+/// the segments to replace have changed since the plan was made.
 public struct LogCompaction {
     let log: PartitionLog
 
     /// The offset at which the next compaction begins; it is stored in `cleaner-offset-checkpoint`. A value
     /// that is too low only repeats work. A value that is too high would leave records uncompacted.
-    public var firstDirtyOffset: Offset { max(log.cleaning.firstDirtyOffset, log.logStartOffset) }
+    var firstDirtyOffset: Offset { max(log.cleaning.firstDirtyOffset, log.logStartOffset) }
 
     /// Sets the offset up to which the log is compacted, from its checkpoint, right after the log is opened.
     /// A value above the checkpointed recovery point is ignored. Compaction never passes the recovery point,
     /// so such a value dates from before a truncation.
-    public func restoreFirstDirtyOffset(_ offset: Offset) {
+    func restoreFirstDirtyOffset(_ offset: Offset) {
         log.cleaning.restore(offset <= min(log.checkpointed.recoveryPoint, log.logEndOffset) ? offset : .zero)
     }
 
     /// The error that has stopped compaction of this log until the next restart; nil if there is none.
-    public var uncleanableReason: String? { log.cleaning.uncleanableReason }
+    var uncleanableReason: String? { log.cleaning.uncleanableReason }
 
     /// Whether a compaction round is planned, running or waiting to be committed.
     public var isRunning: Bool { log.cleaning.cancellation != nil }
@@ -32,7 +32,7 @@ public struct LogCompaction {
     ///
     /// - Parameter afterCheckpoint: measures as if the current recovery point were already checkpointed.
     /// - Throws: `notInMemory` if `access` forbids waiting.
-    public func cleanability(afterCheckpoint: Bool = false, _ access: DiskAccess = .blocking) throws(LogError)
+    func cleanability(afterCheckpoint: Bool = false, _ access: DiskAccess = .blocking) throws(LogError)
         -> Cleanability?
     {
         try log.checkUsable()
@@ -65,7 +65,8 @@ public struct LogCompaction {
             }
             known.append(facts)
         }
-        let recoveryPoint = afterCheckpoint ? log.checkpoints.nextRecoveryPoint : log.checkpointed.recoveryPoint
+        let recoveryPoint =
+            afterCheckpoint ? log.checkpoints.nextRecoveryPoint : log.checkpointed.recoveryPoint
         return Cleanability(
             known, firstDirtyOffset: firstDirty, bound: min(log.lastStableOffset, recoveryPoint),
             now: log.lane.expiryTime,
@@ -96,7 +97,7 @@ public struct LogCompaction {
     /// Begins a compaction round over the segments that `cleanability` covers, and returns its inputs. The
     /// caller ends the round with `finish` or `end`. Truncating or closing the log cancels
     /// it.
-    public func plan(_ cleanability: Cleanability, _ access: DiskAccess = .blocking) throws(LogError)
+    func plan(_ cleanability: Cleanability, _ access: DiskAccess = .blocking) throws(LogError)
         -> CleanerPlan
     {
         try log.checkUsable()
@@ -121,9 +122,11 @@ public struct LogCompaction {
         }
         let cancellation = log.cleaning.beginRound()
         return CleanerPlan(
-            partition: log.partition, cleanability: cleanability, directory: log.directory, path: log.place.path,
+            partition: log.partition, cleanability: cleanability, directory: log.directory,
+            path: log.place.path,
             configuration: log.configuration, sources: sources,
-            deletedEndOffset: min(log.checkpointed.logStartOffset, log.logStartOffset), abortedTransactions: aborted,
+            deletedEndOffset: min(log.checkpointed.logStartOffset, log.logStartOffset),
+            abortedTransactions: aborted,
             producers: active,
             now: log.lane.timeSource.clusterTime(), mayPurge: mayPurge, highWatermark: log.highWatermark,
             cancellation: cancellation)
@@ -161,7 +164,7 @@ public struct LogCompaction {
     /// - Returns: false if the old segments have changed since planning, or if the new segment lacks
     ///   tombstones or markers that must now be kept (`mayPurge`). The caller must then end the compaction
     ///   round.
-    public func commit(
+    func commit(
         _ group: CleanedGroup, of plan: CleanerPlan, then: @escaping (LogError?) -> Void = { _ in }
     ) throws(LogError) -> Bool {
         log.fileWork.finish()
@@ -244,7 +247,7 @@ public struct LogCompaction {
     }
 
     /// Ends a compaction round after all its new segments were swapped in, and advances `firstDirtyOffset`.
-    public func finish(_ plan: CleanerPlan, _ summary: CleaningSummary) {
+    func finish(_ plan: CleanerPlan, _ summary: CleaningSummary) {
         guard log.cleaning.endRound(of: plan) else { return }
         log.cleaning.noteCleaned(upTo: summary.endOffset)
         log.logger.log(
@@ -261,7 +264,7 @@ public struct LogCompaction {
 
     /// Ends a compaction round that failed or was cancelled. Segments that were already swapped in stay; a
     /// later round compacts the rest.
-    public func end(_ plan: CleanerPlan, because error: CleaningError) {
+    func end(_ plan: CleanerPlan, because error: CleaningError) {
         guard log.cleaning.endRound(of: plan, because: error) else { return }
         if case .cancelled = error { return }
         if case .log(let cause) = error { log.repairs.suspect(cause) }
@@ -269,7 +272,10 @@ public struct LogCompaction {
             error.isPassing ? .warn : .error,
             error.isPassing
                 ? "compaction postponed" : "log not compacted any more until the broker is restarted",
-            [LogField("partition", log.partition), LogField("path", log.place.path), LogField("reason", error)])
+            [
+                LogField("partition", log.partition), LogField("path", log.place.path),
+                LogField("reason", error),
+            ])
     }
 
     /// The log's records from `offset` on are gone.

@@ -45,7 +45,8 @@ final class LogCreations {
             throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
         }
         let found = FoundLog(partition, in: opened)
-        let log = PartitionLog(.planned(at: found.path, partition, topicID, settings, in: opened, lane), lane: lane)
+        let log = PartitionLog(
+            .planned(at: found.path, partition, topicID, settings, in: opened, lane), lane: lane)
         manager.register(log)
         let step = CreationStep { [store] in
             try store.openLog(found, topicID: topicID, settings, $0)
@@ -111,11 +112,13 @@ final class LogCreations {
         var recovered: RecoveredPartition?
         let job = OnceJob { () throws(LogError) in
             guard let opened = store.directory(holding: partition) else { return }
-            recovered = try store.openLog(FoundLog(partition, in: opened), topicID: topicID, settings, context)
+            recovered = try store.openLog(
+                FoundLog(partition, in: opened), topicID: topicID, settings, context)
         }
         let finish = { [weak self] () -> Void in
             let failure = job.finish()
-            self?.note(failure.map(Folder.failed) ?? recovered.map(Folder.recovered) ?? .missing, of: partition)
+            self?.note(
+                failure.map(Folder.failed) ?? recovered.map(Folder.recovered) ?? .missing, of: partition)
         }
         if lane.queue.threadUse == .none { return finish() }
         let device = store.unopenedDirectories(of: partition).first?.directory.device ?? 0

@@ -17,7 +17,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// `dmq.disk.reserve.bytes`: appends are refused while the volume has less room than this.
     public let reserveByteCount: Int64
     /// A pool of files of deleted segments. New segments reuse them instead of creating files.
-    public let recycledFiles: RecycledFiles
+    let recycledFiles: RecycledFiles
     /// Created by `init`, so threads only read it.
     public private(set) lazy var strays = StrayFolders(self, timeSource)
     private let timeSource: (any TimeSource)?

@@ -115,7 +115,7 @@ public enum LogLayout {
     public static let setAsideSummary = "set-aside.properties"
     public static let leaderEpochCheckpoint = "leader-epoch-checkpoint"
     public static let partitionMetadata = "partition.metadata"
-    public static let purgedOffsetFile = ".dmq_purgedoffset"
+    static let purgedOffsetFile = ".dmq_purgedoffset"
 
     /// The suffix of a file that is still being written; the file is renamed when complete.
     public static let temporarySuffix = ".tmp"

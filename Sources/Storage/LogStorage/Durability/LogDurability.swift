@@ -69,7 +69,9 @@ final class LogDurability: AppendCompletionHandler {
     @inline(__always)
     func noteInFile(_ batches: [BufferSlice], _ extent: SegmentExtent) {
         invariant(tail.isEmpty, "a write to \(active.segment.filePath) has passed the tail")
-        if usableJournal.map({ stage(batches, extent, $0) }) != true { uncoveredByteCount += extent.byteCount }
+        if usableJournal.map({ stage(batches, extent, $0) }) != true {
+            uncoveredByteCount += extent.byteCount
+        }
         noteWritten(extent)
     }
 

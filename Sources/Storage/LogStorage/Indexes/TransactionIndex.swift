@@ -154,7 +154,7 @@ public final class TransactionIndex {
     }
 
     /// Updates the stored path after a rename. Needed because the file is opened on first use.
-    public func wasRenamed(to path: String) { wasRenamed(to: .fixed(path)) }
+    func wasRenamed(to path: String) { wasRenamed(to: .fixed(path)) }
 
     func wasRenamed(to place: FilePlace) { self.place = place }
 

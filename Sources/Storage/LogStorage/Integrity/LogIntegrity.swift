@@ -57,7 +57,9 @@ public struct LogRepairs {
     public var lacksRecords: Bool { log.integrity.leftovers.isPartlyCopied || firstDamagedOffset != nil }
 
     /// Whether the log lacks records, and the first attempt to fetch them has not ended.
-    public var awaitsRepair: Bool { log.place.onSuspicion != nil && log.integrity.obstacle == nil && lacksRecords }
+    public var awaitsRepair: Bool {
+        log.place.onSuspicion != nil && log.integrity.obstacle == nil && lacksRecords
+    }
 
     /// Why the last repair has left damage.
     public var repairObstacle: String? { log.integrity.obstacle }

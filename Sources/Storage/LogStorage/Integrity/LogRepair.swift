@@ -137,7 +137,8 @@ public final class LogRepair {
         var aborted: [AbortedTransaction]?
         do {
             aborted = try log.search.indexedAborts(
-                from: offsets.lowerBound, upTo: offsets.upperBound, log.fileWork.access(afterLoads: loadCount))
+                from: offsets.lowerBound, upTo: offsets.upperBound, log.fileWork.access(afterLoads: loadCount)
+            )
         } catch {
             // After any other error the outcomes are unknown.
             if case .notInMemory = error { throw error }
@@ -170,7 +171,9 @@ public final class LogRepair {
             log.cleaning.noteTruncation(to: group.baseOffset)
         }
         checkpoints?.update(log.partition) { [log] offsets in
-            offsets.firstDirtyOffset = offsets.firstDirtyOffset.map { min($0, log.compaction.firstDirtyOffset) }
+            offsets.firstDirtyOffset = offsets.firstDirtyOffset.map {
+                min($0, log.compaction.firstDirtyOffset)
+            }
             offsets.inventory?.leftovers = log.repairs.owedRepairs
         }
         // `then` receives the error.

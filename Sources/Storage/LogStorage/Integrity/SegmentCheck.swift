@@ -48,7 +48,8 @@ public final class SegmentCheck: @unchecked Sendable {
             guard log.writer.isIdle, (try? log.checkDiskAnswers()) != nil else { return nil }
             if !segment.hasTransactionsInMemory(log.fileWork.access()) {
                 let path = log.place.filePath(.transactionIndex, segment.baseOffset)
-                let read = DiskRead([.open(path: path, byteCount: .max)], for: .transactionIndex, of: [segment])
+                let read = DiskRead(
+                    [.open(path: path, byteCount: .max)], for: .transactionIndex, of: [segment])
                 log.fileWork.load(read) { [segment] in _ = try? segment.files.transactions.entryCount() }
                 return nil
             }

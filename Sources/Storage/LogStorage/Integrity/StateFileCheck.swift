@@ -8,7 +8,8 @@ public enum StateFileCheck {
     /// - Parameter then: is called on the lane when the check has ended.
     public static func start(of log: PartitionLog, then: @escaping () -> Void) {
         guard (try? log.checkUsable()) != nil, !log.state.isUnsaved, !log.writer.owesSteps,
-            !log.isLeavingLane else {
+            !log.isLeavingLane
+        else {
             return then()
         }
         guard !log.fileWork.hasJobs else { return log.fileWork.after { start(of: log, then: then) } }

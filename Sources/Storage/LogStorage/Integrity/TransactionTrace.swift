@@ -115,7 +115,9 @@ struct TransactionHistory: Sendable {
         bases = log.segments.all[...index].map(\.baseOffset)
         endingEarly = Set(log.segments.all[..<index].lazy.filter(\.health.mayEndEarly).map(\.baseOffset))
         snapshotLimit = leftovers.isPartlyCopied ? Offset(-1) : leftovers.doubtfulOffset ?? Offset(.max)
-        known = log.integrity.knownTransactions.flatMap { $0.cutCount == log.truncationState.count ? $0 : nil }
+        known = log.integrity.knownTransactions.flatMap {
+            $0.cutCount == log.truncationState.count ? $0 : nil
+        }
     }
 
     /// - Returns: nil if a segment that is needed is damaged or gone.

@@ -25,7 +25,7 @@ public struct Slicer {
     }
 
     /// Does all work in one slice.
-    public static var atOnce: Slicer { Slicer(budget: .max) { _ = $0() } }
+    static var atOnce: Slicer { Slicer(budget: .max) { _ = $0() } }
 
     /// Repeats `step`, which returns its units, until it returns nil. The first slice runs at once.
     /// - Returns: the units of that slice.

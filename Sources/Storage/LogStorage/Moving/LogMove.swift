@@ -56,7 +56,9 @@ public final class LogMove: @unchecked Sendable {
                 throw LogError.io(IOError(.rename, final, .alreadyExists))
             }
             // A log that was opened without the cluster's metadata does not know its ID.
-            let topicID = try topicID ?? PartitionMetadata.read(ofLog: sourcePlace.path, sourcePlace.fileSystem)?.topicID
+            let topicID =
+                try topicID
+                ?? PartitionMetadata.read(ofLog: sourcePlace.path, sourcePlace.fileSystem)?.topicID
             var recovered = try PartitionLog.recover(opening, in: directory, context)
             try recovered.identify(nil, orWrite: topicID)
             return recovered

@@ -83,7 +83,8 @@ final class MoveCompletion {
 
     /// Gives the copy the source's state in memory.
     private func takeOver() {
-        invariant(future.logEndOffset == source.logEndOffset, "\(future.path) would take over without all records")
+        invariant(
+            future.logEndOffset == source.logEndOffset, "\(future.path) would take over without all records")
         future.updateConfiguration(source.configuration)
         (future.producers, future.leaderEpochs) = (source.producers, source.leaderEpochs)
         future.cleaning.purgeCount = source.cleaning.purgeCount

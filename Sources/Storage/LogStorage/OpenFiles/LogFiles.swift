@@ -42,7 +42,8 @@ struct LogFiles {
         guard (try? log.checkUsable()) != nil, !log.fileWork.hasJobs, !log.writer.owesSteps,
             let file = log.segments.active.files.openedFile, !file.isNamed(log.segments.active.filePath)
         else { return false }
-        return !log.directory.removedFiles.isMissing(LogLayout.path(log.directory.path, LogLayout.metaProperties))
+        return !log.directory.removedFiles.isMissing(
+            LogLayout.path(log.directory.path, LogLayout.metaProperties))
     }
 
     /// Asks for a repair of the open segments that were removed or replaced. Appends would not show that.

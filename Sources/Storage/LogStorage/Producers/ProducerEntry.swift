@@ -38,7 +38,7 @@ extension SequenceNumber {
 
     /// Whether this sequence number equals or precedes `last`. Sequence numbers wrap, so half of the range
     /// counts as before `last`.
-    public func isAtOrBefore(_ last: SequenceNumber) -> Bool {
+    func isAtOrBefore(_ last: SequenceNumber) -> Bool {
         last != .none && (last.rawValue &- rawValue) & Int32.max <= Int32.max / 2
     }
 }

@@ -42,11 +42,13 @@ struct LogReader {
             let start = try? locate(offset, in: segment, endPosition: end, access)
         else { return nil }
         if start.baseOffset == offset {
-            log.segments.readPositions.note(offset, position: start.position, inSegment: segment.baseOffset, after: offset)
+            log.segments.readPositions.note(
+                offset, position: start.position, inSegment: segment.baseOffset, after: offset)
         }
         return LogExtent(
             byteCount: Int(end - start.position),
-            isInOlderSegment: index + 1 < log.segments.count && log.segments[index + 1].baseOffset < upperBound,
+            isInOlderSegment: index + 1 < log.segments.count
+                && log.segments[index + 1].baseOffset < upperBound,
             isLoaded: segment.cache.backfill?.contains(start.position) == true)
     }
 
@@ -119,7 +121,9 @@ struct LogReader {
         let segment = log.segments[index]
         let isActive = index == log.segments.count - 1
         let writtenEnd = segment.byteCount
-        if upperBound >= log.writtenEndOffset || (!isActive && log.segments[index + 1].baseOffset <= upperBound) {
+        if upperBound >= log.writtenEndOffset
+            || (!isActive && log.segments[index + 1].baseOffset <= upperBound)
+        {
             return writtenEnd
         }
         // The high watermark or last stable offset is inside this segment: end before the batch that holds
@@ -186,12 +190,16 @@ struct LogReader {
     /// until `LogFiles.releaseUnused`. The one directly before stays open for readers that follow closely.
     private func noteFirstRead(ofSegment index: Int) {
         log.segments[index].files.wasRead = true
-        if index >= 2, log.files.closeSealed(log.segments[index - 2]) { log.segments[index - 2].files.wasRead = false }
+        if index >= 2, log.files.closeSealed(log.segments[index - 2]) {
+            log.segments[index - 2].files.wasRead = false
+        }
     }
 
     /// The size limit for a slice of records that were loaded from the disk.
     private func backfillByteCount(_ access: DiskAccess) -> Int {
-        min(ReadBudget.responseByteCount(in: log.directory, now: access.now), ReadBudget.largestSliceByteCount)
+        min(
+            ReadBudget.responseByteCount(in: log.directory, now: access.now), ReadBudget.largestSliceByteCount
+        )
     }
 
     /// Verifies the batches that a read from `offset` up to the file position `limit` passes. Returns the

@@ -103,7 +103,8 @@ public struct LogSearch {
         do {
             var best: (segment: LogSegment, largest: TimestampOffset)?
             for (index, segment) in log.segments.all.enumerated() where segment.baseOffset < upperBound {
-                let end = index < log.segments.count - 1 ? log.segments[index + 1].baseOffset : log.logEndOffset
+                let end =
+                    index < log.segments.count - 1 ? log.segments[index + 1].baseOffset : log.logEndOffset
                 guard
                     let largest = end <= upperBound
                         ? try segment.largestTimestamp()
@@ -161,7 +162,8 @@ public struct LogSearch {
             guard segment.baseOffset < end else { break }
             let reader = reader(of: segment, access)
             try segment.beginRead(access)
-            let first = try LogReader(log: log).locate(start, in: segment, endPosition: segment.byteCount, access)
+            let first = try LogReader(log: log).locate(
+                start, in: segment, endPosition: segment.byteCount, access)
             if let first, try search.scan(reader, from: first.position, aborted) { break }
         }
         return search.result
@@ -186,7 +188,6 @@ public struct LogSearch {
         }
         throw .notInMemory(DiskRead(steps, for: .transactionIndex, of: missing))
     }
-
 
     /// Finds the largest timestamp of each segment, which searches by time and retention need.
     /// - Throws: `notInMemory` or `tooManyOpenFiles`. Other errors are left to the operation that needs the

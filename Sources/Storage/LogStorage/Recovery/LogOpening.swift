@@ -12,7 +12,7 @@ public struct LogOpening: Sendable {
     public let logStartOffset: Offset?
     /// The checkpointed offset up to which the log was compacted; nil if it never was. Compaction can have
     /// left offset gaps only below it.
-    public let cleanerOffset: Offset?
+    let cleanerOffset: Offset?
     /// Whether the broker shut down cleanly, after writing the checkpoints.
     public let wasShutDownCleanly: Bool
     /// The offset below which the journal has shown all records to be durable. Missing ones are damage.

@@ -11,7 +11,7 @@ internal import SystemIO
 /// bandwidth as the records did, but runs on a background thread.
 ///
 /// Pooled files are named `recycled-<number>` in the log directory. Startup removes any that are left.
-public final class RecycledFiles: @unchecked Sendable {
+final class RecycledFiles: @unchecked Sendable {
     // @unchecked: mutable state is behind `state`, a lock.
     private struct State: Sendable {
         var entries: [Claim] = []
@@ -38,7 +38,7 @@ public final class RecycledFiles: @unchecked Sendable {
     }
 
     /// Bytes held for reuse.
-    public var byteCount: Int64 { state.withLock { $0.byteCount } }
+    var byteCount: Int64 { state.withLock { $0.byteCount } }
 
     /// Moves the file at `path` into the pool if the pool has space. The file must have no readers left.
     /// - Returns: the claim to pass to `prepare`; nil if the file was not moved.

@@ -40,7 +40,8 @@ public struct LogRetention {
         try log.directory.checkOnline()
         guard mayDelete else { return 0 }
         // Without this record the segments would count as lost. On a full disk they go all the same.
-        let start = max(log.segments[count].baseOffset, log.logStartOffset, log.checkpointed.notedLogStartOffset)
+        let start = max(
+            log.segments[count].baseOffset, log.logStartOffset, log.checkpointed.notedLogStartOffset)
         let isRecorded = (try? log.checkpoints.writeLogStart(start)) != nil
         try log.directory.checkOnline()
         try deletePrefix(count, isRecorded: isRecorded)
@@ -99,7 +100,8 @@ public struct LogRetention {
         let doubted = isRecorded ? doubtedSegments(amongFirst: count) : []
         let deleted = log.segments.removeFirst(count)
         // A file that a reader holds stays open, so that it can still be recycled if the reader ends in time.
-        for segment in deleted where log.directory.fileBudget.exceeds(.recovery) || !segment.files.isShared() {
+        for segment in deleted where log.directory.fileBudget.exceeds(.recovery) || !segment.files.isShared()
+        {
             segment.files.release()
         }
         let (bases, newestSnapshot) = (deleted.map(\.baseOffset), log.snapshots.newestOffset)
@@ -139,7 +141,8 @@ public struct LogRetention {
         log.manager?.segmentDeadlines.add(log.partition, at: Int64(clamping: due))
         for segment in deleted[..<count] where !setAside.contains(segment.baseOffset) {
             log.retentionState.deletedFiles.add(
-                segment.files, dueMilliseconds: due, unrecordedEnd: isRecorded ? nil : log.segments[0].baseOffset)
+                segment.files, dueMilliseconds: due,
+                unrecordedEnd: isRecorded ? nil : log.segments[0].baseOffset)
         }
         log.logger.log(
             .info, "segments deleted",
@@ -158,7 +161,8 @@ public struct LogRetention {
     /// Returns the due file removals as jobs for any thread, because removing a large file is slow.
     func takeDeletedFiles(all: Bool = false) -> [FileRemoval] {
         log.retentionState.deletedFiles.takeDue(
-            at: all ? UInt64.max : log.lane.monotonicMilliseconds, recordedStart: log.checkpointed.logStartOffset,
+            at: all ? UInt64.max : log.lane.monotonicMilliseconds,
+            recordedStart: log.checkpointed.logStartOffset,
             in: log.place)
     }
 
@@ -184,7 +188,9 @@ public struct LogRetention {
     /// Whether the log lacks its first records. It ends when the log start offset moves on, because those
     /// would have been deleted by then.
     public var startsLate: Bool {
-        get { log.retentionState.lateStart == log.logStartOffset && log.logStartOffset > .zero && !log.isTiered }
+        get {
+            log.retentionState.lateStart == log.logStartOffset && log.logStartOffset > .zero && !log.isTiered
+        }
         nonmutating set { log.retentionState.lateStart = newValue ? log.logStartOffset : nil }
     }
 
@@ -196,7 +202,9 @@ public struct LogRetention {
     }
 
     /// Whether all records of the active segment wait to be set aside.
-    var hasDoubtedActiveSegment: Bool { min(log.logStartOffset, log.retentionState.setAsideEnd) >= log.logEndOffset }
+    var hasDoubtedActiveSegment: Bool {
+        min(log.logStartOffset, log.retentionState.setAsideEnd) >= log.logEndOffset
+    }
 
     /// The base offsets of those of the first `count` segments that have to be set aside.
     func doubtedSegments(amongFirst count: Int) -> Set<Offset> {

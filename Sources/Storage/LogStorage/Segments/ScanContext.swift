@@ -4,7 +4,7 @@ internal import SystemIO
 
 /// The clock and the reusable buffers for scanning a log. Used by one thread at a time. A caller must be done
 /// with the buffer before it calls other code that may use it.
-public final class ScanContext {
+final class ScanContext {
     let timeSource: any TimeSource
     let buffer = IOBuffer(byteCount: ScanContext.bufferByteCount)
     /// A larger buffer, for scans that verify checksums and so read all bytes.
@@ -16,7 +16,7 @@ public final class ScanContext {
     /// The scan buffer's size: enough for the headers between two index entries, yet cheap to fill.
     static let bufferByteCount = 8192
 
-    public init(timeSource: any TimeSource) { self.timeSource = timeSource }
+    init(timeSource: any TimeSource) { self.timeSource = timeSource }
 
     var now: Timestamp { Timestamp(timeSource.wallClockMilliseconds()) }
     var expiryTime: Timestamp { Timestamp(timeSource.clusterTime().forExpiry) }

@@ -34,9 +34,9 @@ public struct LeaderEpochCache: Sendable {
     /// The last entry, stored so that an append need not load the list.
     public private(set) var latest: EpochEntry?
     /// Whether the entries have changed since the checkpoint file was last read or written.
-    public private(set) var isDirty = false
+    private(set) var isDirty = false
     /// The lowest start offset of the epochs assigned since the file was written; nil if there are none.
-    public private(set) var unwrittenFrom: Offset?
+    private(set) var unwrittenFrom: Offset?
 
     public init() {}
 

@@ -14,7 +14,8 @@ public struct LogTiering {
     func followConfiguration() {
         // Fails only for a log that is out of use.
         if let tier = log.configuration.remoteTier {
-            try? log.advanceLogStart(to: min(max(tier.startOffset, tier.restoredEndOffset), log.highWatermark))
+            try? log.advanceLogStart(
+                to: min(max(tier.startOffset, tier.restoredEndOffset), log.highWatermark))
         }
         log.bounds.start(at: log.logStartOffset, log.configuration)
     }
@@ -44,7 +45,8 @@ public struct LogTiering {
 
     /// The records that are not uploaded.
     public func tail(_ access: DiskAccess) -> LogTail {
-        let start = min(max(log.configuration.remoteTier?.endOffset ?? .zero, log.logStartOffset), log.logEndOffset)
+        let start = min(
+            max(log.configuration.remoteTier?.endOffset ?? .zero, log.logStartOffset), log.logEndOffset)
         let hasTimes = (try? log.checkUsable()) != nil && (try? log.search.requireTimestamps(access)) != nil
         func part(_ segment: LogSegment, end: Offset) -> LogTail.Segment {
             let newest = hasTimes ? try? segment.newestMilliseconds() : nil
@@ -60,7 +62,9 @@ public struct LogTiering {
         }
         let first = log.segments.floorIndex(start) ?? 0
         return LogTail(
-            closed: (first..<log.segments.count - 1).map { part(log.segments[$0], end: log.segments[$0 + 1].baseOffset) },
+            closed: (first..<log.segments.count - 1).map {
+                part(log.segments[$0], end: log.segments[$0 + 1].baseOffset)
+            },
             active: part(log.segments.active, end: log.logEndOffset), highWatermark: log.highWatermark,
             lastStableOffset: log.lastStableOffset)
     }
@@ -77,7 +81,9 @@ public struct LogTiering {
         guard end <= log.lastStableOffset else { return nil }
         if let fault = segment.health.faults.first { throw fault.error(path: segment.filePath) }
         try segment.beginRead(access)
-        guard let aborted = try log.search.indexedAborts(from: start, upTo: end, access) else { throw log.repairs.unknownOutcomes }
+        guard let aborted = try log.search.indexedAborts(from: start, upTo: end, access) else {
+            throw log.repairs.unknownOutcomes
+        }
         return ClosedSegment(
             file: try segment.fileForReading(), byteCount: segment.byteCount,
             offsets: segment.baseOffset..<end, lastEpoch: log.leaderEpoch(at: end - 1) ?? .none,

@@ -89,7 +89,9 @@ public struct LogTruncation {
         segment.adopt(cut.segment.files)
         (segment.byteCount, segment.firstTimestamp) = (cut.position, cut.segment.firstTimestamp)
         segment.knownLargestTimestamp = cut.segment.knownLargestTimestamp
-        (segment.health.faults, segment.health.digests) = (cut.segment.health.faults, cut.segment.health.digests)
+        (segment.health.faults, segment.health.digests) = (
+            cut.segment.health.faults, cut.segment.health.digests
+        )
         segment.health.mayEndEarly = false
         segment.uncheckedBytes.truncate(to: cut.position)
         if cut.segment.health.isSuspect { segment.suspect() }
@@ -144,7 +146,8 @@ public struct LogTruncation {
         log.producers.removeAll(endOffset: offset)
         if !producers.isEmpty { log.producers.load(producers, endOffset: offset, now: log.lane.expiryTime) }
         log.checkOffsets()
-        let snapshot = producers.isEmpty ? nil : log.snapshots.draft(of: log.producers, at: offset, in: log.place)
+        let snapshot =
+            producers.isEmpty ? nil : log.snapshots.draft(of: log.producers, at: offset, in: log.place)
         try log.writer.enqueue(
             RestartStep(segment, removing: removed.map(\.baseOffset), snapshot, because: reason))
     }

@@ -131,7 +131,9 @@ final class RestartStep: LogStep {
         if exchange(&hasWrittenLogStart, with: false) { log.checkpointed.noteWritten(logStart: offset) }
         guard let source, let (files, allocatedByteCount) = created.take() else { return }
         log.leaderEpochs.noteWritten(source.epochs)
-        if snapshot != nil, segment === log.segments.active { log.snapshots.noteWritten(at: offset, log.segments) }
+        if snapshot != nil, segment === log.segments.active {
+            log.snapshots.noteWritten(at: offset, log.segments)
+        }
         segment.adopt(files)
         log.writer.activate(ActiveSegment(segment, allocatedByteCount: allocatedByteCount))
     }

@@ -110,7 +110,8 @@ final class LogWriter {
     @inline(__always)
     func append(_ batches: BufferSlice, endOffset: Offset, mayStayInMemory: Bool) {
         invariant(endOffset > queuedEndOffset, "an append does not advance the log end offset")
-        invariant(state != .stalled && state != .failed && state != .closed, "an append in the state \(state)")
+        invariant(
+            state != .stalled && state != .failed && state != .closed, "an append in the state \(state)")
         queuedEndOffset = endOffset
         queue.open.add(batches, endOffset: endOffset, fill.contents)
         if !mayStayInMemory { queue.open.mayStayInMemory = false }

@@ -1,7 +1,8 @@
 internal import Base
 internal import RecordFormat
 
-/// Replaces the file of a log's purged end offset, before the appends that rely on it. See CleaningState.swift.
+/// Replaces the file of a log's purged end offset, before the appends that rely on it. See
+/// CleaningState.swift.
 final class PurgedEndStep: LogStep {
     let kind: StepKind
     private let offset: Offset

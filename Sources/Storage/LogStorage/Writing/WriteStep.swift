@@ -17,7 +17,9 @@ final class WriteStep: LogStep {
     var kind: StepKind { .write }
     var byteCount: Int { group.byteCount }
 
-    init(_ group: AppendGroup, writesTail: Bool = true) { (self.group, self.writesTail) = (group, writesTail) }
+    init(_ group: AppendGroup, writesTail: Bool = true) {
+        (self.group, self.writesTail) = (group, writesTail)
+    }
 
     func begin(_ log: PartitionLog) throws(LogError) -> Bool {
         let (writer, files) = (log.writer, log.writer.active.segment.files)
@@ -34,7 +36,8 @@ final class WriteStep: LogStep {
         if !group.aborts.isEmpty, files.transactions.isLoaded {
             aborts = try log.directory.writing { try files.transactions.prepareWrite(of: group.aborts) }
         } else if !group.aborts.isEmpty {
-            transactions = files.transactions.copy(at: .log(log.place.copy(), .transactionIndex, files.baseOffset))
+            transactions = files.transactions.copy(
+                at: .log(log.place.copy(), .transactionIndex, files.baseOffset))
         }
         if active.unstoredEntryCount >= writer.executor.entriesPerStep, active.isOpen {
             let list = active.takeEntries()
@@ -54,7 +57,8 @@ final class WriteStep: LogStep {
         let (writer, files) = (log.writer, log.writer.active.segment.files)
         if let entries { files.indexes = entries.indexes.copy(in: log.place) }
         if let transactions {
-            files.openedTransactions = transactions.copy(at: .log(log.place, .transactionIndex, files.baseOffset))
+            files.openedTransactions = transactions.copy(
+                at: .log(log.place, .transactionIndex, files.baseOffset))
         }
         if let aborts { files.transactions.adopt(aborts) }
         guard failure == nil, target != nil else { return }
