@@ -207,7 +207,7 @@ public final class MetadataLog {
 
     private func loadSnapshot() throws -> LoadedMetadata {
         var loaded = LoadedMetadata()
-        try snapshots.removeUnfinished()
+        try snapshots.removeLeftovers()
         for id in try snapshots.list() where loaded.snapshot == nil {
             do throws(SnapshotFileError) {
                 loaded = try snapshots.read(id)

@@ -8,6 +8,8 @@ internal import SystemIO
 struct SnapshotFiles {
     /// The file name suffix of an incomplete snapshot. Such files are deleted when the log is opened.
     static let partSuffix = ".part"
+    /// Kafka gives an expired snapshot this suffix, and removes it a minute later if it still runs then.
+    private static let expiredSuffix = ".checkpoint.deleted"
 
     let directory: LogDirectory
     let path: String
@@ -25,10 +27,13 @@ struct SnapshotFiles {
         try fileSystem.attributes(of: LogLayout.path(path, id.fileName))
     }
 
-    /// Deletes the incomplete snapshot files that an earlier process left behind.
-    func removeUnfinished() throws(IOError) {
+    /// Deletes the incomplete and the expired snapshot files that an earlier process left behind. The
+    /// recovery of the log does the same for the files of segments.
+    func removeLeftovers() throws(IOError) {
         for entry in try fileSystem.contents(ofDirectory: path)
-        where entry.kind == .regular && entry.name.hasSuffix(Self.partSuffix) {
+        where entry.kind == .regular
+            && [Self.partSuffix, Self.expiredSuffix].contains(where: entry.name.hasSuffix)
+        {
             try fileSystem.remove(LogLayout.path(path, entry.name))
         }
     }
