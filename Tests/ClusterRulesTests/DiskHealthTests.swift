@@ -7,6 +7,8 @@ struct DiskHealthTests {
     private struct Disk {
         var health = DiskHealth(timeout: .seconds(5))
         var now = 0
+        /// The bytes per second that the control group may write.
+        var writeLimit: Double?
         /// Each change of the verdict.
         private(set) var changes: [(time: Int, trouble: DiskTrouble?)] = []
         private(set) var probeCount = 0
@@ -27,6 +29,7 @@ struct DiskHealthTests {
                 observation.isOverdue = isOverdue ?? (end(now - step) > now)
                 observation.probe = probeStart.map { end($0) > now ? .waiting : .completed } ?? .none
                 observation.byteCount = bytes(now)
+                if let writeLimit { observation.timeAtWriteLimit = .seconds(Double(bytes(now)) / writeLimit) }
                 let before = health.trouble
                 health.observe(observation, now: .milliseconds(now))
                 if health.trouble != before { changes.append((time: now, trouble: health.trouble)) }
@@ -103,6 +106,25 @@ struct DiskHealthTests {
     func frozenFileSystem() {
         var disk = Disk()
         disk.run(31_000, bytes: { _ in 30 << 20 }, end: { _ in .max })
+        #expect(disk.troubles == [.hanging])
+    }
+
+    @Test("a disk at the write limit of the control group is well", arguments: [1, 9], [250, 2000])
+    func limited(mebibytes: Int, burstPeriod: Int) {
+        var disk = Disk()
+        disk.writeLimit = Double(mebibytes << 20)
+        let burst = UInt64((mebibytes << 20) * burstPeriod / 1000)
+        disk.run(600_000, bytes: { $0 % burstPeriod == 0 ? burst : 0 }, end: { $0 + 120_000 })
+        #expect(disk.changes.isEmpty && disk.probeCount > 0)
+    }
+
+    @Test(
+        "a limit hides no hang: of the device, of the file system, or while others write at that rate",
+        arguments: [(0, 6000), (5, 31_000), (30, 601_000)])
+    func hangWithLimit(mebibytes: Int, milliseconds: Int) {
+        var disk = Disk()
+        disk.writeLimit = Double(30 << 20)
+        disk.run(milliseconds, bytes: { _ in UInt64(mebibytes << 18) }, end: { _ in .max })
         #expect(disk.troubles == [.hanging])
     }
 

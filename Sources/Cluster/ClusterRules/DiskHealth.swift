@@ -4,7 +4,9 @@ internal import Base
 ///
 /// A long sync of a log proves nothing: it may have gigabytes to write. So an overdue request only starts a
 /// *probe*, a sync of one block. The disk *stalls* while a probe waits and the device completes next to
-/// nothing for any process. A saturated disk keeps probes waiting too, but is busy meanwhile.
+/// nothing for any process. A saturated disk keeps probes waiting too, but is busy meanwhile. So is a disk
+/// at the write limit of the control group, however low that is. There a probe queues behind all earlier
+/// writes of the group, so only a twentieth of its wait counts.
 ///
 /// | state | on | next |
 /// | --- | --- | --- |
@@ -27,6 +29,8 @@ public struct DiskHealth: Sendable {
         /// What the device has completed. Needed only while there is a probe.
         public var byteCount: UInt64 = 0
         public var requestCount: UInt64 = 0
+        /// The least time that the control group's limit allows for the writes among them.
+        public var timeAtWriteLimit = Duration.zero
 
         /// An idle disk.
         public init() {}
@@ -43,6 +47,8 @@ public struct DiskHealth: Sendable {
     /// The length of the present stall, and how long the present probe has waited.
     private var stall = Duration.zero
     private var probeWait = Duration.zero
+    /// For how much longer the latest writes explain a wait by the limit, which lets them through in bursts.
+    private var limitCredit = Duration.zero
     /// The sum of recent stalls that have ended.
     private var debt = Duration.zero
     /// For how long a slow disk has answered probes promptly.
@@ -53,6 +59,8 @@ public struct DiskHealth: Sendable {
     /// A device that completes this much per second is busy. The slowest disks manage more under load.
     private static let busyByteCount = Double(4 << 20)
     private static let busyRequestCount = 60.0
+    /// The writes at the limit may be those of another process, so a probe must still end: in ten minutes.
+    private static let limitedWaitDivisor = 20
     /// The wait for a recovery grows to 64 times its length: ten minutes by default.
     private static let maximumRelapseCount = 6
     /// Trouble within this many time-outs after a recovery is a relapse.
@@ -97,10 +105,12 @@ public struct DiskHealth: Sendable {
 
     private mutating func judge(_ observation: Observation, _ elapsed: Duration) {
         let seconds = elapsed / Duration.seconds(1)
+        let isLimited = spendLimitCredit(observation, elapsed)
         let isBusy =
-            Double(observation.byteCount) >= Self.busyByteCount * seconds
+            isLimited || Double(observation.byteCount) >= Self.busyByteCount * seconds
             || Double(observation.requestCount) >= Self.busyRequestCount * seconds
-        probeWait = observation.probe == .waiting ? probeWait + elapsed : .zero
+        let countedWait = isLimited ? elapsed / Self.limitedWaitDivisor : elapsed
+        probeWait = observation.probe == .waiting ? probeWait + countedWait : .zero
         if observation.probe == .waiting && !isBusy {
             stall += elapsed
         } else {
@@ -120,6 +130,18 @@ public struct DiskHealth: Sendable {
             // On probation: one more long stall is enough.
             debt = debtLimit * 3 / 4
         }
+    }
+
+    /// - Returns: whether the disk has recently written at least half of what the limit allows.
+    private mutating func spendLimitCredit(_ observation: Observation, _ elapsed: Duration) -> Bool {
+        // Without a probe, the counters may cover any length of time.
+        if observation.probe == .none {
+            limitCredit = .zero
+            return false
+        }
+        let credit = min(limitCredit + observation.timeAtWriteLimit * 2, timeout / 2)
+        limitCredit = max(credit - elapsed, .zero)
+        return credit >= elapsed
     }
 
     private mutating func endStall(counting counts: Bool) {

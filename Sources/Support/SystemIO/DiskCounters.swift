@@ -24,12 +24,27 @@ public struct DiskCounters: Sendable, Equatable {
         public let byteCount: UInt64
     }
 
+    /// The limit of this process's control group at the time of the reading.
+    var writeLimit: WriteLimit?
+
+    /// The least time that the control group's `io.max` allows for the writes since an earlier reading; zero
+    /// without a limit. If that is about the time between the readings, the disk works at the limit.
+    public func timeAtWriteLimit(since earlier: DiskCounters) -> Duration {
+        guard let writeLimit, let writes, let before = earlier.writes else { return .zero }
+        return writeLimit.duration(
+            byteCount: writes.byteCount.subtractingSaturated(before.byteCount),
+            requestCount: writes.requestCount.subtractingSaturated(before.requestCount))
+    }
+
+    static func numbers(of device: UInt64) -> (major: UInt64, minor: UInt64) {
+        ((device >> 8) & 0xFFF, (device & 0xFF) | ((device >> 12) & 0xF_FF00))
+    }
+
     /// Finds a device in the text of /proc/diskstats. File systems such as overlayfs, btrfs and ZFS have a
     /// device number that is not listed: they get the sum of all disks, which includes theirs.
     init(statistics: String, device: UInt64) {
         self.init()
-        let major = (device >> 8) & 0xFFF
-        let minor = (device & 0xFF) | ((device >> 12) & 0xF_FF00)
+        let (major, minor) = Self.numbers(of: device)
         for line in statistics.split(separator: "\n") {
             let fields = line.split(separator: " ").prefix(19).map { UInt64($0) ?? 0 }
             guard fields.count >= 10 else { continue }

@@ -162,10 +162,13 @@ public final class PosixFileSystem: FileSystem {
     public func diskCounters(at path: String) -> @Sendable () -> DiskCounters {
         var status = stat()
         let device = SystemCall.once({ stat(path, &status) }) == nil ? UInt64(status.st_dev) : 0
+        let readLimit = WriteLimit.reader(device: device)
         return { [disturbed] in
             // The real device goes on working for other processes, unlike the one that is imitated.
             if disturbed?.disturbance != nil { return DiskCounters() }
-            return DiskCounters(statistics: KernelText.content(of: "/proc/diskstats"), device: device)
+            var counters = DiskCounters(statistics: KernelText.content(of: "/proc/diskstats"), device: device)
+            counters.writeLimit = readLimit()
+            return counters
         }
     }
 

@@ -103,6 +103,7 @@ final class DiskMonitor: Sendable {
             let counters = readCounters()
             observation.byteCount = counters.byteCount.subtractingSaturated(state.counters.byteCount)
             observation.requestCount = counters.requestCount.subtractingSaturated(state.counters.requestCount)
+            observation.timeAtWriteLimit = counters.timeAtWriteLimit(since: state.counters)
             state.counters = counters
         }
         state.health.observe(observation, now: .nanoseconds(timeSource.monotonicNanoseconds()))
