@@ -15,7 +15,8 @@ struct NetworkChoiceTests {
 
     @Test("io_uring is taken when the kernel has it, epoll when the setting says so")
     func choices() throws {
-        #expect(try NetworkBackends.make(.auto, pool: pool, log: .silent).name == "io_uring")
+        let usual = try RingPoller().canIdle ? "io_uring" : "epoll"
+        #expect(try NetworkBackends.make(.auto, pool: pool, log: .silent).name == usual)
         #expect(try NetworkBackends.make(.ioUring, pool: pool, log: .silent).name == "io_uring")
         #expect(try NetworkBackends.make(.epoll, pool: pool, log: .silent).name == "epoll")
         #expect(NetworkChoice.allCases.map(\.rawValue) == AppendQueueChoice.allCases.map(\.rawValue))
@@ -35,6 +36,19 @@ struct NetworkChoiceTests {
         #expect(lines.all.first?.contains("level=warn") == true)
         #expect(lines.all.first?.contains("errno \(reason.rawValue)") == true)
         #expect(lines.all.first?.contains("hint=") == true)
+    }
+
+    @Test("A kernel that counts waits in a ring as iowait gets epoll, unless io_uring is asked for by name")
+    func iowait() throws {
+        func name(_ choice: NetworkChoice, canIdle: Bool) throws -> String {
+            try NetworkBackends.make(
+                choice, pool: pool, log: .silent, canIdle: { _ in canIdle },
+                ring: { () throws(IOError) in try RingPoller() }
+            ).name
+        }
+        #expect(try name(.auto, canIdle: false) == "epoll")
+        #expect(try name(.auto, canIdle: true) == "io_uring")
+        #expect(try name(.ioUring, canIdle: false) == "io_uring")
     }
 
     @Test("With io_uring asked for by name, its refusal is an error")

@@ -299,6 +299,29 @@ public final class SubmissionRing {
         return try accepted { answer == -EINTR ? 0 : answer }
     }
 
+    /// Whether `submitAndIdle` differs from `submitAndWait`: IORING_FEAT_NO_IOWAIT, since Linux 6.15.
+    var canIdle: Bool { ring.pointee.features & (1 << 17) != 0 }
+
+    /// As `submitAndWait`, for a wait that is not for a disk. Unless it is told otherwise, Linux counts a
+    /// thread that waits with any request outstanding, even a poll, as iowait and as I/O pressure.
+    func submitAndIdle(nanoseconds: UInt64?) throws(IOError) -> Bool {
+        guard canIdle, nanoseconds != 0 else { return try submitAndWait(nanoseconds: nanoseconds) }
+        try enable()
+        let preparedCount = io_uring_sq_ready(ring)
+        if preparedCount == 0 && io_uring_cq_ready(ring) > 0 { return true }
+        // liburing before 2.10 cannot pass the flag, so this publishes the prepared requests in its place.
+        // The kernel reads the tail only during this thread's system calls, so a plain store is enough.
+        ring.pointee.sq.sqe_head = ring.pointee.sq.sqe_tail
+        ring.pointee.sq.ktail.pointee = ring.pointee.sq.sqe_tail
+        let number = ring.pointee.ring_fd
+        // Not repeated after EINTR with the full time again: the caller looks at its clock and comes back.
+        return try accepted {
+            let answer = dmq_enter_ring_idly(
+                number, preparedCount, nanoseconds.map { Int64(clamping: $0) } ?? -1)
+            return answer == -EINTR ? 0 : answer
+        }
+    }
+
     /// Whether there are completions to drain, or some that the kernel holds back until it is entered.
     public var hasCompletions: Bool {
         let heldBack: UInt32 = 1 << 1 | 1 << 2

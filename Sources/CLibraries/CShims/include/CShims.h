@@ -34,6 +34,10 @@ int dmq_lower_priority(void);
 /// declares io_uring_enable_rings but its library does not export it. Returns 0, or -1 with errno set.
 int dmq_enable_ring(int descriptor);
 
+/// Submits the prepared requests of an io_uring and waits for one completion, which does not count as iowait.
+/// Needs Linux 6.15. Negative `nanoseconds` are no limit. Returns the number submitted, or the error negated.
+int dmq_enter_ring_idly(int descriptor, unsigned preparedCount, int64_t nanoseconds);
+
 /// A function on the stack of a thread that has crashed.
 typedef struct {
     /// In the file of the program or library, as addr2line(1) takes it.

@@ -116,7 +116,7 @@ extension NetworkBackend {
 
 /// Which network back end to use.
 public enum NetworkChoice: String, Sendable, CaseIterable {
-    /// io_uring, or epoll where the kernel refuses it.
+    /// io_uring, or epoll where the kernel refuses it or would count its waits as iowait.
     case auto
     /// io_uring, or an error.
     case ioUring = "io_uring"
@@ -140,22 +140,20 @@ public enum NetworkBackends {
     }
 
     #if IOUring
-    /// The same with another way to a ring, so that a test can play a kernel that refuses it.
+    /// The same with another way to a ring, so that a test can play an older kernel or one that refuses it.
     static func make(
-        _ choice: NetworkChoice, pool: BufferShare, log: Logger, ring: () throws(IOError) -> RingPoller
+        _ choice: NetworkChoice, pool: BufferShare, log: Logger,
+        canIdle: (RingPoller) -> Bool = { $0.canIdle }, ring: () throws(IOError) -> RingPoller
     ) throws(IOError) -> any NetworkBackend {
-        if choice == .epoll {
+        func epoll(because reason: String) throws(IOError) -> any NetworkBackend {
             log.log(
-                .debug, "network back end chosen",
-                [LogField("backend", choice.rawValue), LogField("reason", "setting")])
+                .debug, "network back end chosen", [LogField("backend", "epoll"), LogField("reason", reason)])
             return ReadinessNetwork(try EpollPoller(), pool: pool)
         }
+        if choice == .epoll { return try epoll(because: "setting") }
+        let poller: RingPoller
         do {
-            let poller = try ring()
-            log.log(
-                .debug, "network back end chosen",
-                [LogField("backend", poller.name), LogField("mode", poller.mode)])
-            return ReadinessNetwork(poller, pool: pool)
+            poller = try ring()
         } catch {
             if choice == .ioUring { throw error }
             let poller = try EpollPoller()
@@ -167,6 +165,13 @@ public enum NetworkBackends {
                 ])
             return ReadinessNetwork(poller, pool: pool)
         }
+        if choice == .auto, !canIdle(poller) {
+            return try epoll(because: "this kernel counts waits in io_uring as iowait")
+        }
+        log.log(
+            .debug, "network back end chosen",
+            [LogField("backend", poller.name), LogField("mode", poller.mode)])
+        return ReadinessNetwork(poller, pool: pool)
     }
     #endif
 }

@@ -59,6 +59,9 @@ final class RingPoller: ReadinessPoller {
     /// How the ring was set up, for the log.
     var mode: String { ring.mode }
 
+    /// Whether the kernel counts a wait of this poller as idle time, and not as a wait for a disk.
+    var canIdle: Bool { ring.canIdle }
+
     // MARK: What the kernel can do
 
     /// Tried once: a kernel older than 5.13 has rings, but no polls that stay.
@@ -168,7 +171,7 @@ final class RingPoller: ReadinessPoller {
     }
 
     static func enterKernel(_ ring: SubmissionRing, _ nanoseconds: UInt64?) throws(IOError) -> Bool {
-        try ring.submitAndWait(nanoseconds: nanoseconds)
+        try ring.submitAndIdle(nanoseconds: nanoseconds)
     }
 
     // MARK: Waiting
