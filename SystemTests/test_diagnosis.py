@@ -17,6 +17,7 @@ from scripts.waiting import wait_for
 SILENT = "broker {node} (is offline|does not respond): it answers no other node, so it is cut off, paused, or"
 STOPPED = ("broker {node} is offline: its process does not run", "start it")
 DISK = "log directory .* of broker {node} "
+STALLED = "node {node} is stalled"
 CUT = "the network is cut: "
 
 # By the arguments of dmq chaos: the cause, and a part of the remedy.
@@ -33,7 +34,7 @@ FAULTS = {
     "stall-disk {node}": (DISK + "is slow", "replace the disk"),
     "hang-disk {node}": (DISK + "hangs", "replace the disk"),
     # A node whose lanes are all blocked cannot name its disk.
-    "hang-disk {node} --writes": (f"{DISK}hangs|{SILENT} blocked by its disk", "disk"),
+    "hang-disk {node} --writes": (f"{DISK}hangs|{STALLED}|{SILENT} blocked by its disk", "disk"),
     "fill-disk {node}": (DISK + "is full", "free some space"),
 }
 QUICK = ("cut {node}", "cut {node} --incoming")

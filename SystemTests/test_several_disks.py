@@ -2,8 +2,6 @@
 
 import contextlib
 import os
-import shutil
-import subprocess
 import sys
 import time
 from datetime import timedelta
@@ -18,7 +16,7 @@ from health_reports import gone, told
 from numbered_records import Reader, Writer
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from single_requests import ask
-from volumes import tmpfs, volume
+from volumes import frozen, second_disk, tmpfs
 
 BACK_ENDS = ["auto", "epoll"]
 HOLD_THREADS = """
@@ -28,29 +26,6 @@ for _ in range(100):
 print("started", flush=True)
 """
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
-
-
-@contextlib.contextmanager
-def second_disk(system, kind="ext4"):
-    if not shutil.which(f"mkfs.{kind}"):
-        pytest.skip(f"mkfs.{kind} is not installed")
-    image = system.new_path("image")
-    image.touch()
-    os.truncate(image, 1 << 30)
-    assert system.run(f"mkfs.{kind}", "-q", image).status == 0
-    with volume(system, "-o", "loop", image) as folder:
-        yield folder
-
-
-@contextlib.contextmanager
-def frozen(system, folder):
-    """Blocks every write, allocation and store into a mapping. The shell thaws also if pytest is killed."""
-    assert folder.stat().st_dev != system.folder.stat().st_dev
-    command = ["sh", "-c", 'fsfreeze -f "$0" || exit; echo frozen; cat; fsfreeze -u "$0"', folder]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, start_new_session=True) as shell:
-        assert shell.stdout.readline()
-        yield
 
 
 def prefer(address, topic, count, folder):

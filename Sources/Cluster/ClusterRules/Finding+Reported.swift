@@ -23,5 +23,5 @@ extension Finding {
     }
 
     /// Whether it explains why its nodes are offline or out of touch.
-    var explainsAbsence: Bool { subject == .quorum || code == .certificateExpired }
+    var explainsAbsence: Bool { subject == .quorum || code == .certificateExpired || code == .laneStalled }
 }

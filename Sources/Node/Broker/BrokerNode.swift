@@ -27,6 +27,7 @@ public final class BrokerNode: @unchecked Sendable {
     private let workers: BlockingWork
     /// Paces the monitors of disks, which run on `workers`.
     private let monitorPause: Pause
+    private let laneWatch: LaneWatch
     /// Nil if compaction is switched off.
     private let cleaner: CleanerThreads?
     /// Recovers the logs of a node that has joined its cluster.
@@ -101,6 +102,7 @@ public final class BrokerNode: @unchecked Sendable {
         self.monitorPause = monitorPause
         resolver = platform.resolver
         assembly = try NodeAssembly(configuration, on: platform, services: services, logger: logger)
+        do { laneWatch = try LaneWatch(assembly.lanes) } catch { throw .system(error) }
         Self.checkReplicaSelector(configuration, logger)
         Self.checkLoginOptions(configuration, logger)
         listeners = try Self.bindListeners(of: assembly, group, http, logger)
@@ -192,6 +194,7 @@ public final class BrokerNode: @unchecked Sendable {
             joiner.finish()
             throw .metadata(error)
         }
+        laneWatch.start()
         for listener in listeners { listener.start() }
         warnAboutOpenListeners()
         if !configuration.security.tls.listeners.isEmpty {
@@ -301,6 +304,7 @@ public final class BrokerNode: @unchecked Sendable {
         lanes.performAndWait { $0.endServices() }
         cleaner?.stop()
         settings.copier.stop()
+        laneWatch.stop()
         monitorPause.end()
         workers.finish()
         let serviceThreads = lanes.first.services.compactMap { $0.threads }

@@ -350,7 +350,10 @@ enum MetadataHandler {
     }
 
     private static func describeCluster(_ request: DescribeClusterRequest, _ context: RequestContext) {
-        if let response = PeerPing.response(to: request, context.core) {
+        let pong = PeerPing.response(to: request, context.core) {
+            context.allowsOnCluster(.clusterAction, isNoted: false)
+        }
+        if let response = pong {
             // A pause for a quota would look like silence.
             return context.respond(response, pausing: 0)
         }

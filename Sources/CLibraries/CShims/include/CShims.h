@@ -38,6 +38,20 @@ int dmq_enable_ring(int descriptor);
 /// Needs Linux 6.15. Negative `nanoseconds` are no limit. Returns the number submitted, or the error negated.
 int dmq_enter_ring_idly(int descriptor, unsigned preparedCount, int64_t nanoseconds);
 
+/// The kernel's ID of the calling thread.
+int dmq_thread_id(void);
+
+/// A system call in which a thread may wait.
+typedef struct {
+    /// NULL if the call is not listed.
+    const char *name;
+    /// The index of the argument that is the descriptor, or the path, of its file; -1 if there is none.
+    int descriptorArgument, pathArgument;
+} dmq_system_call;
+
+/// Looks up a call by its number, which differs between processors.
+dmq_system_call dmq_describe_system_call(long number);
+
 /// A function on the stack of a thread that has crashed.
 typedef struct {
     /// In the file of the program or library, as addr2line(1) takes it.

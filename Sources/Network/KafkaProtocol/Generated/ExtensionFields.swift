@@ -1336,6 +1336,22 @@ public enum ShortfallField {
     }
 }
 
+/// In `DescribeClusterResponse`: In the response to a ping with ClusterAction: the responding broker's
+/// stalled lanes, in words.
+public enum StalledLanesField {
+    public static let tag: UInt32 = 10230
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `VoteRequest`: The sender's `NodeStanding`. It asks for that of the receiver, and for no vote.
 /// In `VoteResponse`: The receiver's `NodeStanding`, if the request has one.
 public enum StandingField {

@@ -1,3 +1,4 @@
+internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
 package import KafkaProtocol
@@ -9,14 +10,14 @@ package import SystemIO
 /// earlier releases answer it too. The answer touches no disk.
 package final class PeerPing: Exchange {
     private var request = DescribeClusterRequest()
-    private let completion: (PeerLiveness.Outcome) -> Void
+    private let completion: (PeerLiveness.Outcome, String?) -> Void
 
     /// - Parameters:
     ///   - metadataOffset: the offset after the sender's last metadata record.
-    ///   - completion: called once, on the lane of the connection.
+    ///   - completion: called once, on the lane of the connection. Also gets the peer's stalled lanes.
     init(
         from nodeID: Int32, metadataOffset: Offset, milliseconds: Int64,
-        _ completion: @escaping (PeerLiveness.Outcome) -> Void
+        _ completion: @escaping (PeerLiveness.Outcome, String?) -> Void
     ) {
         request.unknownTaggedFields = [PeerPingField.make(numbers: [Int64(nodeID), metadataOffset.rawValue])]
         self.completion = completion
@@ -24,19 +25,29 @@ package final class PeerPing: Exchange {
     }
 
     /// The response to a ping; nil if the request is none.
-    package static func response(to request: DescribeClusterRequest, _ core: LaneCore)
+    /// - Parameter mayReadPaths: whether the caller has ClusterAction.
+    package static func response(
+        to request: DescribeClusterRequest, _ core: LaneCore, mayReadPaths: () -> Bool
+    )
         -> DescribeClusterResponse?
     {
         guard let numbers = PeerPingField.numbers(in: request.unknownTaggedFields), numbers.count >= 2 else {
             return nil
         }
+        let stall = core.findings.stallDescription.withLock { $0 }
         var response = DescribeClusterResponse(clusterID: core.clusterID)
-        if core.peerView.isCutOff { response.unknownTaggedFields.append(SteppedDownField.make()) }
+        if core.peerView.isCutOff || stall != nil {
+            response.unknownTaggedFields.append(SteppedDownField.make())
+        }
         let known = Offset(numbers[1])
         if core.metadataOffset > known, let sender = core.metadata.brokers[Int32(clamping: numbers[0])],
             sender.isFenced || sender.standing.isFaulty && sender.standing.faultOffset >= known
         {
             response.unknownTaggedFields.append(SenderDeposedField.make())
+        }
+        // A ping needs no permission, but the description names log directories.
+        if let stall, mayReadPaths() {
+            response.unknownTaggedFields.append(StalledLanesField.make(text: stall))
         }
         return response
     }
@@ -49,18 +60,21 @@ package final class PeerPing: Exchange {
         guard let header = try? ResponseHeader(parsing: frame.bytes, apiKey: api, version: version),
             let response = try? DescribeClusterResponse(
                 decoding: frame.bytes, version: version, from: header.bodyPosition)
-        else { return completion(.answered()) }
+        else { return completion(.answered(), nil) }
         let fields = response.unknownTaggedFields
         completion(
             .answered(
                 hasSteppedDown: SteppedDownField.isPresent(in: fields),
-                knowsSuccessors: SenderDeposedField.isPresent(in: fields)))
+                knowsSuccessors: SenderDeposedField.isPresent(in: fields)), StalledLanesField.text(in: fields)
+        )
     }
 
     /// A peer that rejects the request or the credentials is there.
-    package override func fail(_ error: LinkError) { completion(error.isRetriable ? .failed : .answered()) }
+    package override func fail(_ error: LinkError) {
+        completion(error.isRetriable ? .failed : .answered(), nil)
+    }
 
     package override func fail(_ error: LinkError, connecting failure: ConnectFailure) {
-        if failure == .refused { completion(.refused) } else { fail(error) }
+        if failure == .refused { completion(.refused, nil) } else { fail(error) }
     }
 }

@@ -20,6 +20,11 @@ final class PeerWatch: TimerHandler {
     private var timer: (id: TimerID, due: UInt64)?
     private var view = PeerView()
     private var reported: Set<Int32> = []
+    /// The peers whose last answer has named stalled lanes. This node reports that, because health may
+    /// not reach them.
+    private var stalledPeers: Set<Int32> = []
+    /// The fenced ones among them with a ping under way.
+    private var askedFencedPeers: Set<Int32> = []
 
     init(_ core: LaneCore, _ host: ControllerHost) {
         self.core = core
@@ -58,12 +63,16 @@ final class PeerWatch: TimerHandler {
         let isMember = host.membership.state == .serving || host.membership.state == .leaving
         guard let length = Self.tickMilliseconds(core.settings), isMember else {
             liveness = PeerLiveness()
+            for id in stalledPeers { noteStall(nil, of: id) }
             return publish()
         }
         let active = core.metadata.brokers.sorted.filter { $0.isActive && $0.id != core.nodeID }
         let peers = active.compactMap { core.peer($0.id) }
         let due = liveness.tick(peers.map(\.id), isLate: delay > .nanoseconds(milliseconds: length / 2))
         for peer in peers where due.contains(peer.id) { ping(peer, tickMilliseconds: length) }
+        for id in stalledPeers.subtracting(peers.map(\.id)).sorted() {
+            followStall(ofFenced: id, tickMilliseconds: length)
+        }
         publish()
         // By the time that a peer counts as silent, it is known whether the controller is lost too.
         if liveness.hasSuspects { host.membership.checkContact() }
@@ -72,18 +81,45 @@ final class PeerWatch: TimerHandler {
     private func ping(_ peer: PeerBroker, tickMilliseconds: Int64) {
         // After an outage of the quorum, peers may say for a moment longer that they have stepped down.
         let wasInTouch = !isOutOfTouch
+        sendPing(to: peer, tickMilliseconds: tickMilliseconds) { watch, outcome in
+            if !wasInTouch, case .answered(_, let knowsSuccessors) = outcome {
+                watch.liveness.note(.answered(knowsSuccessors: knowsSuccessors), of: peer.id)
+            } else {
+                watch.liveness.note(outcome, of: peer.id)
+            }
+            watch.publish()
+        }
+    }
+
+    /// A broker whose first lane is stalled gets fenced. It is pinged for as long as it names the cause.
+    private func followStall(ofFenced id: Int32, tickMilliseconds: Int64) {
+        guard let peer = core.peer(id) else { return noteStall(nil, of: id) }
+        guard askedFencedPeers.insert(id).inserted else { return }
+        sendPing(to: peer, tickMilliseconds: tickMilliseconds) { watch, _ in watch.askedFencedPeers.remove(id)
+        }
+    }
+
+    private func sendPing(
+        to peer: PeerBroker, tickMilliseconds: Int64,
+        then: @escaping (PeerWatch, PeerLiveness.Outcome) -> Void
+    ) {
         let timeout = tickMilliseconds.multipliedSaturated(by: Int64(2 * PeerLiveness.ticksPerTimeout))
         let ping = PeerPing(from: core.nodeID, metadataOffset: host.committedOffset, milliseconds: timeout) {
-            [weak self] outcome in
+            [weak self] outcome, stall in
             guard let self, timer != nil else { return }
-            if !wasInTouch, case .answered(_, let knowsSuccessors) = outcome {
-                liveness.note(.answered(knowsSuccessors: knowsSuccessors), of: peer.id)
-            } else {
-                liveness.note(outcome, of: peer.id)
-            }
-            publish()
+            noteStall(stall, of: peer.id)
+            then(self, outcome)
         }
         core.peers.send(ping, to: peer.id, at: peer.address, .pings)
+    }
+
+    private func noteStall(_ description: String?, of id: Int32) {
+        if let description {
+            stalledPeers.insert(id)
+            core.findings.report(.ofStalledLanes(node: id, description), key: "\(id)")
+        } else if stalledPeers.remove(id) != nil {
+            core.findings.withdraw(.laneStalled, key: "\(id)")
+        }
     }
 
     /// Whether heartbeats have had no answer for a little less than two ticks.

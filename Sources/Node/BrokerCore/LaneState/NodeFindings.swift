@@ -5,6 +5,8 @@ package import ClusterRules
 /// health reads it also while the node waits for its quorum. For any thread.
 package final class NodeFindings: Sendable {
     private let entries = Locked<[(key: String, finding: Finding)]>([])
+    /// This node's stalled lanes in words, for the responses to pings; nil while there are none.
+    let stallDescription = Locked<String?>(nil)
 
     package init() {}
 
