@@ -173,7 +173,9 @@ struct BackgroundWorkTests {
         busy.cleaner.runNext()
         busy.compact()
         let byteCount = try busy.log.byteCount
-        _ = try busy.beginMove().nextSlice(maximumByteCount: 1)
+        let move = try busy.beginMove()
+        // The read itself needs a load.
+        _ = try? move.nextSlice(maximumByteCount: 1)
         #expect(try busy.log.byteCount < byteCount)
     }
 

@@ -1,9 +1,10 @@
 import Base
 import Foundation
-import LogStorage
 import RecordFormat
 import SystemIO
 import Testing
+
+@testable import LogStorage
 
 /// Kafka's search, as its source spells it: every entry from the first on.
 private func search(

@@ -71,6 +71,7 @@ struct AppendQueueTests {
             func perform() { release.wait(nanoseconds: 30_000_000_000) }
         }
         let (queue, recorder, job) = (try kind.make(), Recorder(), Job())
+        (queue as? RingAppendQueue)?.jobs = try EpollAppendQueue(threadUse: .exceptForWrites)
         queue.perform(job, onDevice: 1, token(1), recorder)
         queue.sync(try newFile(), token(2), recorder)
         while recorder.entries.isEmpty { queue.poll(waitNanoseconds: nil) }

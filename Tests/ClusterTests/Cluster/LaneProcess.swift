@@ -20,10 +20,7 @@ final class LaneProcess {
     /// Whether the machine has lost its power in the middle of a turn.
     var hasLostPower: () -> Bool = { false }
     /// Fails the simulation if a lane waits for the disk while `isServing`.
-    private(set) lazy var laneRule = LaneRule { [unowned self] in
-        if survey($0) { return }
-        simulation.fail("process \(id): \($0)")
-    }
+    private(set) lazy var laneRule = LaneRule { [unowned self] in simulation.fail("process \(id): \($0)") }
     var isServing: () -> Bool = { false }
     /// When the simulation runs its next turn without a cause from outside.
     private var alarm = UInt64.max

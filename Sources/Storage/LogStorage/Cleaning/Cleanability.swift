@@ -1,5 +1,5 @@
 internal import Base
-public import RecordFormat
+internal import RecordFormat
 
 /// How much of a log is already compacted ("clean") and how much is not ("dirty"). These sizes decide when
 /// the log is compacted. They are computed from segment metadata.

@@ -1,5 +1,5 @@
 internal import Base
-public import RecordFormat
+internal import RecordFormat
 internal import SystemIO
 
 /// A sealed segment that a compaction round reads as input.
@@ -160,14 +160,14 @@ struct CleanedGroup: Sendable {
 /// The statistics of a finished compaction round.
 struct CleaningSummary: Sendable, Equatable {
     /// The offset up to which the log was compacted; the next round begins here.
-    internal(set) var endOffset = Offset.zero
-    internal(set) var keyCount = 0
-    internal(set) var readByteCount: Int64 = 0
-    internal(set) var keptByteCount: Int64 = 0
-    internal(set) var readRecordCount = 0
-    internal(set) var keptRecordCount = 0
+    var endOffset = Offset.zero
+    var keyCount = 0
+    var readByteCount: Int64 = 0
+    var keptByteCount: Int64 = 0
+    var readRecordCount = 0
+    var keptRecordCount = 0
     /// The number of records that were dropped because they have no key.
-    internal(set) var keylessRecordCount = 0
+    var keylessRecordCount = 0
     /// The number of segments that compaction did not change and therefore did not replace.
-    internal(set) var unchangedSegmentCount = 0
+    var unchangedSegmentCount = 0
 }

@@ -1,5 +1,5 @@
 internal import Base
-public import RecordFormat
+internal import RecordFormat
 
 /// The reason why a compaction round ended early. No data is lost: segments that were already swapped in are
 /// valid, and the others are unchanged.
