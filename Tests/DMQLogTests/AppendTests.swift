@@ -143,6 +143,41 @@ struct AppendTests {
         #expect(try await disk.openLog().read().offsets() == Array(0..<100))
     }
 
+    @Test("releasing a log does not wait for its disk, and the next opening waits for the released log")
+    func releasing() async throws {
+        let (pause, isSlow) = (Pause(), Locked(false))
+        disk.beforeOperation = { _, _ in if isSlow.withLock({ $0 }) { pause.wait(nanoseconds: .max) } }
+        let status: Waiters<LogStatus>
+        do {
+            let log = try await disk.openLog()
+            try await log.append(numbered(0), durability: .written)
+            status = log.status
+            isSlow.withLock { $0 = true }
+            withExtendedLifetime(log) {}
+        }
+        #expect(status.state.phase == .open)
+        async let reopened = disk.openLog()
+        await yield { status.count > 0 }
+        pause.end()
+        #expect(try await reopened.offsets == 0..<1)
+    }
+
+    @Test("a log on a disk that something else has filled can be opened, read and trimmed")
+    func openingFullDisk() async throws {
+        let options = LogOptions(segmentByteCount: 1 << 20)
+        let record = NewRecord(value: Array(repeating: 1, count: 900_000))
+        let log = try await disk.openLog(options)
+        for _ in 0..<9 { try await log.append(record) }
+        try await log.close()
+        disk.setCapacity(disk.usedByteCount)
+        let reopened = try await disk.openLog(options)
+        #expect(try await reopened.read().offsets() == Array(0..<9))
+        // The first call frees the space that its checkpoint needs.
+        try? await reopened.trim(before: 8)
+        try await reopened.trim(before: 8)
+        #expect(try await reopened.append(record) == 9)
+    }
+
     @Test("a failed sync fails its append, the followers and all later calls")
     func failedSync() async throws {
         let log = try await disk.openLog()
@@ -157,6 +192,17 @@ struct AppendTests {
         #expect(records.map(\.offset) == [0] && failure != nil)
         await #expect(throws: DurableLogError.self) { try await log.close() }
         #expect(try await disk.openLog().read().all().first?.value == numbered(0).value)
+    }
+
+    @Test("an append whose write finds no space is refused, and the next one gets its offset")
+    func refusedWrite() async throws {
+        let log = try await disk.openLog()
+        try await log.append(numbered(0))
+        disk.install(DiskFaultPlan([DiskFault([.write], trigger: .nth(1), effect: .fail(.noSpace))]))
+        await #expect(throws: DurableLogError.noSpace(path: SimulatedDisk.logFolder)) {
+            try await log.append(numbered(1))
+        }
+        #expect(try await log.append(numbered(2)) == 1)
     }
 
     @Test("a full disk refuses appends until a trim has freed space")

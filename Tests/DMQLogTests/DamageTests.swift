@@ -62,19 +62,35 @@ struct DamageTests {
         #expect(try await log.read().offsets() == [9])
     }
 
-    @Test("damage that recovery meets after a crash is thrown once, and the log then ends before it")
-    func damageAfterCrash() async throws {
-        var generator = SeededGenerator(seed: 1)
+    @Test("a wrong offset in the last batch of a log is damage, not a gap")
+    func lastOffset() async throws {
+        try await fill()
+        disk.flipBits(of: last, at: 2 * numberedBatchByteCount + 6, mask: [1])
+        try await expectDamage(after: 8, at: "\(last)@\(2 * numberedBatchByteCount)")
+    }
+
+    @Test("a read from an offset does not pass a batch that only seems to end before it")
+    func shortenedBatch() async throws {
         let log = try await disk.openLog()
-        try await log.appendNumbered(0..<9)
-        disk.losePower()
-        try? await log.close()
-        disk.crash(&generator)
+        for first: Int64 in [0, 3] { try await log.append((first..<first + 3).map { numbered($0) }) }
+        try await log.close()
         let path = SimulatedDisk.segmentPath(0)
-        disk.flipBits(of: path, at: 4 * numberedBatchByteCount + 100, mask: [1])
-        let failure = await #expect(throws: DurableLogError.self) { try await disk.openLog() }
-        #expect(failure?.place == "\(path)@\(4 * numberedBatchByteCount)")
-        #expect(try await disk.openLog().read().offsets() == [0, 1, 2, 3])
+        // The last offset delta of the first batch becomes 0.
+        disk.flipBits(of: path, at: 26, mask: [2])
+        let folder = try await disk.openPartition()
+        #expect(await folder.read(from: .offset(2)).allUntilFailure().failure?.place == "\(path)@0")
+        #expect(try await folder.read(from: .offset(3)).offsets() == [3, 4, 5])
+        #expect(try await disk.openLog().read(from: .offset(2)).allUntilFailure().failure?.place != nil)
+    }
+
+    @Test("a folder is refused if its lock cannot be looked at")
+    func unreadableLock() async throws {
+        try await fill()
+        let fault = DiskFault(
+            [.open], paths: .hasSuffix("/.lock"), trigger: .from(1), effect: .fail(.accessDenied))
+        disk.install(DiskFaultPlan([fault]))
+        let failure = await #expect(throws: DurableLogError.self) { try await disk.openPartition() }
+        #expect(failure?.description.contains("\(SimulatedDisk.logFolder)/.lock") == true)
     }
 
     @Test("a missing segment is damage, not a gap")

@@ -17,11 +17,16 @@ extension SimulatedDisk {
     func openLog(_ options: LogOptions = LogOptions(), seed: UInt64 = 1) async throws(DurableLogError)
         -> DurableLog
     {
+        try await DurableLog(folder: Self.logFolder, options: options, on: platform(seed: seed))
+    }
+
+    func acceptLoss() async throws(DurableLogError) -> [String] {
+        try await DurableLog.acceptLoss(in: Self.logFolder, on: platform(seed: 1))
+    }
+
+    private func platform(seed: UInt64) -> LogPlatform {
         let process = mount()
-        let platform = LogPlatform(fileSystem: process, clock: clock) {
-            SimulatedAppendQueue(process, seed: seed)
-        }
-        return try await DurableLog(folder: Self.logFolder, options: options, on: platform)
+        return LogPlatform(fileSystem: process, clock: clock) { SimulatedAppendQueue(process, seed: seed) }
     }
 
     func openPartition() async throws(DurableLogError) -> PartitionFolder {

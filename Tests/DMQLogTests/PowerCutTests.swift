@@ -100,6 +100,77 @@ struct PowerCutTests {
         }
     }
 
+    /// Queues appends and a close for one round of the log's thread, and then installs the faults.
+    private func appendTogether(on disk: SimulatedDisk, _ faults: (_ changeCount: Int) -> DiskFaultPlan)
+        async throws -> (results: [Result<Int64, any Error>], changeCount: Int)
+    {
+        let log = try await disk.openLog(.smallSegments)
+        try await log.append(numbered(100))
+        let pause = await log.holdThread()
+        var tasks: [Task<Int64, any Error>] = []
+        for number: Int64 in 0..<10 {
+            let durability: AppendDurability = number % 3 == 1 ? .written : .synced
+            tasks.append(Task { try await log.append(numbered(number), durability: durability) })
+            await yield { log.requestCount == tasks.count }
+        }
+        // An append that has reached the log's thread ends as if it had not been cancelled.
+        tasks[4].cancel()
+        let before = disk.changeCount
+        disk.install(faults(before))
+        async let closed: Void? = try? log.close()
+        pause.end()
+        await closed
+        var results: [Result<Int64, any Error>] = []
+        for task in tasks { results.append(await task.result) }
+        return (results, disk.changeCount)
+    }
+
+    @Test(
+        "on a disk that fills while the log closes, appends are at their offsets or not in the log",
+        arguments: [true, false])
+    func concurrentFailures(staysFull: Bool) async throws {
+        let healthy = try await appendTogether(on: SimulatedDisk(seed: 0)) { _ in .none }
+        #expect(try healthy.results.map { try $0.get() } == Array(1...10))
+        var refusedCount = 0
+        for change in 1...healthy.changeCount {
+            var generator = SeededGenerator(seed: UInt64(change))
+            let disk = SimulatedDisk(seed: UInt64(change))
+            let (results, _) = try await appendTogether(on: disk) { _ in
+                staysFull ? .failing(fromChange: change, .noSpace) : .failing(change: change, .noSpace)
+            }
+            disk.killProcesses(&generator)
+            disk.liftFaults()
+            let values = try await disk.openLog(.smallSegments).read().all().map(\.value)
+            for (number, result) in results.enumerated() {
+                let found = values.firstIndex(of: numbered(Int64(number)).value)
+                switch result {
+                case .success(let offset): #expect(found == Int(offset), "change \(change), append \(number)")
+                case .failure(DurableLogError.inputOutput): continue
+                case .failure(let error):
+                    refusedCount += 1
+                    #expect(found == nil, "change \(change), append \(number), \(error)")
+                }
+            }
+        }
+        #expect(refusedCount > 0)
+    }
+
+    @Test("a trim that a full disk has refused is durable when it is repeated")
+    func repeatedTrim() async throws {
+        var generator = SeededGenerator(seed: 1)
+        let disk = SimulatedDisk(seed: 1)
+        let log = try await disk.openLog()
+        try await log.appendNumbered(0..<3)
+        disk.install(DiskFaultPlan([DiskFault([.write], trigger: .from(1), effect: .fail(.noSpace))]))
+        await #expect(throws: DurableLogError.self) { try await log.trim(before: 2) }
+        disk.liftFaults()
+        try await log.trim(before: 2)
+        disk.losePower()
+        try? await log.close()
+        disk.crash(&generator, mode: .loseAll)
+        #expect(try await disk.openLog().offsets == 2..<3)
+    }
+
     @Test("written appends survive the end of the process")
     func kill() async throws {
         var generator = SeededGenerator(seed: 1)

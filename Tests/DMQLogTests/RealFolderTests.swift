@@ -65,6 +65,70 @@ struct RealFolderTests {
         }
     }
 
+    @Test(
+        "a read from a time begins at the first visible record of that time",
+        arguments: ReadIsolation.allCases)
+    func times(isolation: ReadIsolation) async throws {
+        try copyGolden()
+        let partition = try await PartitionFolder(path: "\(folder.path)/golden-txn-0")
+        let all = try await partition.read(isolation: isolation).all()
+        for time in stride(from: 1_699_999_999_000 as Int64, through: 1_700_000_410_000, by: 6500) {
+            let found = try await partition.read(from: .time(time), isolation: isolation).offsets()
+            #expect(found == all.filter { $0.timestamp >= time }.map(\.offset), "\(time)")
+        }
+    }
+
+    @Test("a link to a partition has the checkpoints of its log directory, on whichever side that is")
+    func links() async throws {
+        try copyGolden()
+        try Data("0\n2\ngolden-none 0 333\ngolden-lz4 0 333\n".utf8).write(
+            to: URL(fileURLWithPath: "\(folder.path)/log-start-offset-checkpoint"))
+        let (files, other) = (FileManager.default, TemporaryFolder())
+        try files.createDirectory(atPath: other.path, withIntermediateDirectories: false)
+        try files.moveItem(atPath: "\(folder.path)/golden-lz4-0", toPath: "\(other.path)/golden-lz4-0")
+        for (name, from, to) in [("golden-none-0", other, folder), ("golden-lz4-0", folder, other)] {
+            try files.createSymbolicLink(
+                atPath: "\(from.path)/\(name)", withDestinationPath: "\(to.path)/\(name)")
+            #expect(try await PartitionFolder(path: "\(from.path)/\(name)").startOffset == 333, "\(name)")
+        }
+    }
+
+    @Test("the record lock of a process, which Kafka takes, is seen")
+    func kafkaLock() async throws {
+        try copyGolden()
+        let path = "\(folder.path)/golden-none-0"
+        let descriptor = open("\(folder.path)/.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
+        defer { close(descriptor) }
+        try #require(lockf(descriptor, F_TLOCK, 0) == 0)
+        await #expect(throws: DurableLogError.inUse(path: path)) { try await PartitionFolder(path: path) }
+    }
+
+    @Test("a log and a partition stay in their folders when the working directory changes")
+    func relativePath() async {
+        await #expect(processExitsWith: .success) {
+            let (files, folder) = (FileManager.default, TemporaryFolder())
+            try files.createDirectory(atPath: "\(folder.path)/other", withIntermediateDirectories: true)
+            try #require(files.changeCurrentDirectoryPath(folder.path))
+            let log = try await DurableLog(folder: "events", options: .smallSegments)
+            try #require(files.changeCurrentDirectoryPath("other"))
+            try await log.appendNumbered(0..<9)
+            try await log.close()
+            let partition = try await PartitionFolder(path: "../events/log-0")
+            try #require(files.changeCurrentDirectoryPath("/"))
+            #expect(try await partition.read().offsets() == Array(0..<9))
+            withExtendedLifetime(folder) {}
+        }
+    }
+
+    @Test("a path with a zero byte is refused, because the kernel would end it there")
+    func zeroByte() async throws {
+        let failure = await #expect(throws: DurableLogError.self) {
+            try await DurableLog(folder: "\(folder.path)\0b")
+        }
+        #expect(failure == .invalidArgument("the path of the folder is empty or has a zero byte"))
+        #expect(!FileManager.default.fileExists(atPath: folder.path))
+    }
+
     @Test("committed records end before a transaction that is still open")
     func openTransaction() async throws {
         try copyGolden()
@@ -138,7 +202,9 @@ struct RealFolderTests {
         }
         try await log.close()
         #expect(try await offsets(of: "log") == [0])
-        #expect(try await DurableLog(folder: folder.path).offsets == 0..<1)
+        let reopened = try await DurableLog(folder: folder.path)
+        #expect(reopened.offsets == 0..<1)
+        try await reopened.close()
     }
 
     @Test("a log that is released without closing ends its thread, and leaves no lock or open file")
@@ -149,8 +215,9 @@ struct RealFolderTests {
             status = log.status
             #expect(try await log.append(numbered(number), durability: .written) == number)
         }
+        #expect(try await offsets(of: "log") == [0, 1, 2])
         // The thread holds the status for as long as it runs.
-        #expect(status == nil)
+        await yield { status == nil }
         let files = try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")
             .compactMap { try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)") }
         #expect(!files.contains { $0.hasPrefix(folder.path) })
@@ -175,6 +242,7 @@ struct RealFolderTests {
             try await tasks.waitForAll()
         }
         let records = try await followed
+        try await log.close()
         #expect(records.map(\.offset) == Array(0..<1600))
         #expect(records.allSatisfy { $0.key == records[Int($0.offset) / 10 * 10].key })
         #expect(Set(records.map(\.key)).count == 160)

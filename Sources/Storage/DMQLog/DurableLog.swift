@@ -13,7 +13,8 @@ internal import SystemIO
 /// ```
 ///
 /// Any number of tasks may use a log at once. It has a thread of its own for the disk, so its calls do not
-/// block Swift's threads. A log that is released without ``close()`` closes itself, and blocks until it has.
+/// block Swift's threads. A log that is released without ``close()`` closes itself on that thread. Errors are
+/// lost then, and the process may end before its records are synced.
 public final class DurableLog: Sendable {
     /// The folder of the log, as it was given.
     public let folder: String
@@ -22,6 +23,7 @@ public final class DurableLog: Sendable {
     public let damage: [DurableLogError]
 
     let status: Waiters<LogStatus>
+    private let absolutePath: String
     private let thread: MailboxThread<LogRequest>
     /// The bytes that further appends may take.
     let freeBytes: Waiters<Int>
@@ -31,7 +33,8 @@ public final class DurableLog: Sendable {
     /// Opens the log in `folder`, and recovers it after a crash. A missing or empty folder gets a new log.
     /// - Throws: ``DurableLogError/inUse(path:)`` while another log or a broker has the folder, and
     ///   ``DurableLogError/notALog(path:reason:)`` if it has other data. If recovery had to end the log at
-    ///   damage, it throws ``DurableLogError/damaged(path:position:reason:)`` once; the next call succeeds.
+    ///   damage, each call throws ``DurableLogError/recordsLost(path:position:reason:)`` until
+    ///   ``acceptLoss(in:)`` is called.
     public convenience init(folder: String, options: LogOptions = LogOptions()) async throws(DurableLogError)
     {
         try await self.init(folder: folder, options: options, on: .system)
@@ -39,16 +42,33 @@ public final class DurableLog: Sendable {
 
     init(folder: String, options: LogOptions, on platform: LogPlatform) async throws(DurableLogError) {
         try options.validate()
-        guard !folder.isEmpty else { throw .invalidArgument("the path of the folder is empty") }
+        let place = try LogFolder(path: folder, platform: platform)
+        await ReleasedLogs.wait(for: place.path)
         let status = Waiters(LogStatus(), areServedInOrder: false)
-        thread = try MailboxThread(name: "dmq-log") { mailbox in
-            LogLoop.run(in: folder, options, platform, mailbox, status)
-        }
+        thread = try MailboxThread(name: "dmq-log") { LogLoop.run(in: place, options, $0, status) }
         await status.waitIgnoringCancellation { $0.phase != .opening }
         if let failure = status.state.openingFailure { throw failure }
         (self.folder, self.options, self.status) = (folder, options, status)
-        (damage, clock) = (status.state.damage, platform.clock)
+        (absolutePath, damage, clock) = (place.path, status.state.damage, platform.clock)
         freeBytes = Waiters(options.bufferByteCount, areServedInOrder: true)
+    }
+
+    deinit { ReleasedLogs.add(absolutePath, status) }
+
+    /// Lets a log be opened again after ``DurableLogError/recordsLost(path:position:reason:)``. It then ends
+    /// before the damage, and new records get the offsets of the lost ones. A later loss is thrown again.
+    /// - Returns: the folders with the bytes that recovery has taken out of the log. The log never deletes
+    ///   them. Without a loss there are none, and nothing changes.
+    @discardableResult
+    public static func acceptLoss(in folder: String) async throws(DurableLogError) -> [String] {
+        try await acceptLoss(in: folder, on: .system)
+    }
+
+    static func acceptLoss(in folder: String, on platform: LogPlatform) async throws(DurableLogError)
+        -> [String]
+    {
+        let losses = try LogFolder(path: folder, platform: platform).losses
+        return try await JobThread(name: "dmq-log").perform { try losses.accept() }
     }
 
     /// The offsets that can be read now. The upper bound follows the last append that has completed.

@@ -10,6 +10,9 @@ public enum DurableLogError: Error, Sendable, Hashable {
     /// A file is damaged or lacks records.
     /// - position: the byte at which the damage was found; 0 if it concerns the whole file.
     case damaged(path: String, position: Int64, reason: String)
+    /// Recovery has ended the log at damage, and acknowledged records may have followed. The log cannot be
+    /// opened until ``DurableLog/acceptLoss(in:)`` is called.
+    case recordsLost(path: String, position: Int64, reason: String)
     /// The broker of a ``PartitionFolder`` has crashed, and only its recovery can complete the segments.
     case needsRecovery(path: String, reason: String)
     /// The offset was deleted, or lies after the end of the log.
@@ -22,8 +25,8 @@ public enum DurableLogError: Error, Sendable, Hashable {
     case codecUnavailable(String)
     /// The disk is full. Nothing was appended, and appends work again when space has been freed.
     case noSpace(path: String)
-    /// A system call has failed, so an append may or may not be in the log. After a failed write or sync all
-    /// calls throw this error, until the log is closed and opened again.
+    /// A system call has failed, so an append may or may not be in the log. If the disk has failed a write
+    /// or a sync, all calls throw this error until the log is closed and opened again.
     case inputOutput(String)
     /// The log was closed.
     case closed
@@ -38,6 +41,9 @@ extension DurableLogError: CustomStringConvertible {
         case .inUse(let path): "\(path) is in use by a broker or another log; stop or close that first"
         case .notALog(let path, let reason): "\(path) cannot be opened: \(reason)"
         case .damaged(let path, let position, let reason): "\(path) is damaged at byte \(position): \(reason)"
+        case .recordsLost(let path, let position, let reason):
+            "records are lost from byte \(position) of \(path) on: \(reason); restore the folder, or call "
+                + "DurableLog.acceptLoss(in:) to go on without them"
         case .needsRecovery(let path, let reason): "\(path) \(reason); start and stop its broker first"
         case .offsetOutOfRange(let offset, let available):
             "offset \(offset) is not within the log, which has the offsets \(available)"

@@ -14,19 +14,29 @@ struct FolderContents: Sendable {
     private(set) var recoveryPoint = Offset.zero
     /// Compaction may have removed any record below it.
     private(set) var cleanedEndOffset = Offset.zero
-    private let directory: String
+    /// The log directories that the folder may belong to. The two differ if it is a symbolic link.
+    private let parents: [String]
 
-    init(_ given: String, _ fileSystem: any FileSystem) throws {
-        let path = LogFolder.trimmed(given)
-        (self.path, self.fileSystem, directory) = (path, fileSystem, LogLayout.parent(of: path))
+    /// - Parameter path: as `LogFolder.absolute` returns it.
+    init(_ path: String, _ fileSystem: any FileSystem) throws {
+        (self.path, self.fileSystem) = (path, fileSystem)
+        parents = [LogLayout.parent(of: path), LogLayout.path(path, "..")]
         // The name is the only link to the checkpoints and the journals.
         guard let last = path.split(separator: "/").last,
             let name = LogLayout.parse(directoryName: String(last)),
             try fileSystem.attributes(of: path)?.kind == .directory
         else {
-            throw DurableLogError.notALog(path: given, reason: "it is not a folder named <topic>-<partition>")
+            throw DurableLogError.notALog(path: path, reason: "it is not a folder named <topic>-<partition>")
         }
+        let directory =
+            parents.first {
+                (try? fileSystem.attributes(of: LogLayout.path($0, LogLayout.metaProperties))) != nil
+            }
+            ?? parents[0]
         try refuseIfInUse()
+        // A lock file that cannot be opened has counted as free.
+        let lock = LogLayout.path(directory, LogLayout.lockFile)
+        if try fileSystem.attributes(of: lock) != nil { _ = try fileSystem.open(lock, .read) }
         try listSegments()
         startOffset = segments.first ?? .zero
         // The entries for a partition do not describe its deleted, stray or future folders.
@@ -51,9 +61,7 @@ struct FolderContents: Sendable {
     }
 
     func refuseIfInUse() throws(DurableLogError) {
-        // The two differ if the folder is a symbolic link.
-        for parent in [directory, LogLayout.path(path, "..")]
-        where fileSystem.isLocked(LogLayout.path(parent, LogLayout.lockFile)) {
+        for parent in parents where fileSystem.isLocked(LogLayout.path(parent, LogLayout.lockFile)) {
             throw .inUse(path: path)
         }
     }

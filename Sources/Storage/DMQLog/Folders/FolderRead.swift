@@ -10,6 +10,8 @@ struct FolderRead: Sendable {
     private var scanner: FolderScanner
     /// Found at the first transactional batch, so that other logs are read only once.
     private var outcomes: TransactionOutcomes?
+    /// The last batch before `firstOffset`, until a later one shows that it really ends there.
+    private var passed: StoredBatch?
 
     init(_ contents: FolderContents, from start: ReadStart, _ isolation: ReadIsolation) {
         (self.contents, self.start, self.isolation) = (contents, start, isolation)
@@ -27,11 +29,17 @@ struct FolderRead: Sendable {
             let before = scanner
             do throws(DurableLogError) {
                 guard let batch = try scanner.next() else {
+                    try passed?.verify()
                     if firstOffset > max(scanner.endOffset, contents.startOffset) { throw try outOfRange() }
                     return batches.isEmpty ? nil : batches
                 }
                 byteCount += batch.header.byteCount
-                guard batch.header.nextOffset > firstOffset else { continue }
+                guard batch.header.nextOffset > firstOffset else {
+                    passed = batch
+                    continue
+                }
+                if batch.header.baseOffset > firstOffset { try passed?.verify() }
+                passed = nil
                 switch try outcome(of: batch, from: before) {
                 case .visible: batches.append(batch)
                 case .aborted: continue

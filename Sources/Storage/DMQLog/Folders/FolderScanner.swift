@@ -72,6 +72,12 @@ struct FolderScanner: Sendable {
         guard header.baseOffset >= endOffset, header.nextOffset > header.baseOffset,
             header.nextOffset <= nextBaseOffset ?? header.nextOffset
         else { throw misplaced() }
+        // The log has once ended at the recovery point, so no gap leads past it.
+        if nextBaseOffset == nil, header.baseOffset > endOffset, endOffset < contents.recoveryPoint,
+            header.nextOffset > contents.recoveryPoint
+        {
+            throw misplaced()
+        }
         let batch = try file.takeBatch(header)
         if header.baseOffset > endOffset, let following = try? file.header(),
             following.baseOffset >= endOffset, following.baseOffset < header.nextOffset

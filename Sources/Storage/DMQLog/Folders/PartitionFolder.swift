@@ -1,8 +1,10 @@
+internal import LogStorage
 internal import SystemIO
 
 /// Which records of transactions a read returns.
 public enum ReadIsolation: Sendable, Hashable, CaseIterable {
-    /// As Kafka's `read_committed`: no aborted records, and none from the first open transaction on.
+    /// As Kafka's `read_committed`: no aborted records, and none from the first record of an open transaction
+    /// on that the read meets.
     case committed
     /// As Kafka's `read_uncommitted`: all records.
     case uncommitted
@@ -21,7 +23,7 @@ public final class PartitionFolder: Sendable {
     /// The folder, as it was given.
     public let path: String
 
-    private let thread: MailboxThread<@Sendable () -> Void>
+    private let thread: JobThread
     private let contents: FolderContents
 
     /// Opens a folder that is named `<topic>-<partition>`, and reads the checkpoints in the folder above.
@@ -32,14 +34,10 @@ public final class PartitionFolder: Sendable {
     }
 
     init(path: String, _ fileSystem: any FileSystem) async throws(DurableLogError) {
-        let thread = try MailboxThread<@Sendable () -> Void>(name: "dmq-folder") { mailbox in
-            var (jobs, isOpen): ([@Sendable () -> Void], Bool) = ([], true)
-            while isOpen {
-                isOpen = mailbox.takeMessages(into: &jobs, waitNanoseconds: .max)
-                for job in jobs { job() }
-            }
-        }
-        contents = try await Self.perform(on: thread) { try FolderContents(path, fileSystem) }
+        let absolutePath = try LogFolder.absolute(path)
+        await ReleasedLogs.wait(for: LogLayout.parent(of: absolutePath))
+        let thread = try JobThread(name: "dmq-folder")
+        contents = try await thread.perform { try FolderContents(absolutePath, fileSystem) }
         (self.path, self.thread) = (path, thread)
     }
 
@@ -59,17 +57,6 @@ public final class PartitionFolder: Sendable {
         async throws(DurableLogError)
         -> Value
     {
-        try await Self.perform(on: thread, work)
-    }
-
-    private static func perform<Value: Sendable>(
-        on thread: MailboxThread<@Sendable () -> Void>, _ work: @escaping @Sendable () throws -> Value
-    ) async throws(DurableLogError) -> Value {
-        try await withReply { reply in
-            let job = { @Sendable in
-                reply.complete { () throws(DurableLogError) in try DurableLogError.translating(work) }
-            }
-            if !thread.post(job) { reply.fail(.closed) }
-        }
+        try await thread.perform(work)
     }
 }

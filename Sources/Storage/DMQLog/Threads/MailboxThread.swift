@@ -40,23 +40,19 @@ final class Mailbox<Message: Sendable>: @unchecked Sendable {
     }
 }
 
-/// A thread that may wait for the disk. Releasing this object closes its mailbox and waits for its end.
-final class MailboxThread<Message: Sendable>: @unchecked Sendable {
-    // @unchecked: only `deinit` uses `thread`.
+/// A thread that may wait for the disk. Releasing this object closes its mailbox. That does not wait for the
+/// thread, because Swift's threads must not block.
+final class MailboxThread<Message: Sendable>: Sendable {
     private let mailbox: Mailbox<Message>
-    private let thread: JoinableThread
 
     /// - Parameter body: must return once the mailbox is closed, and must not retain this object.
     init(name: String, _ body: @escaping @Sendable (Mailbox<Message>) -> Void) throws(DurableLogError) {
         let mailbox = Mailbox<Message>()
         self.mailbox = mailbox
-        thread = try DurableLogError.translating { try JoinableThread(name: name) { body(mailbox) } }
+        try UnownedThread.start(name: name) { body(mailbox) }
     }
 
-    deinit {
-        mailbox.close()
-        thread.join()
-    }
+    deinit { mailbox.close() }
 
     var messageCount: Int { mailbox.count }
 
@@ -65,6 +61,51 @@ final class MailboxThread<Message: Sendable>: @unchecked Sendable {
 
     /// Refuses further messages. The thread still gets the earlier ones.
     func closeMailbox() { mailbox.close() }
+}
+
+/// A thread that runs jobs in their order.
+typealias JobThread = MailboxThread<@Sendable () -> Void>
+
+extension JobThread {
+    convenience init(name: String) throws(DurableLogError) {
+        try self.init(name: name) { mailbox in
+            var (jobs, isOpen): ([@Sendable () -> Void], Bool) = ([], true)
+            while isOpen {
+                isOpen = mailbox.takeMessages(into: &jobs, waitNanoseconds: .max)
+                for job in jobs { job() }
+            }
+        }
+    }
+
+    func perform<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value)
+        async throws(DurableLogError) -> Value
+    {
+        try await withReply { reply in
+            let job = { @Sendable in
+                reply.complete { () throws(DurableLogError) in try DurableLogError.translating(work) }
+            }
+            if !post(job) { reply.fail(.closed) }
+        }
+    }
+}
+
+/// A thread that nobody waits for. Each one that ends joins the one before, so only one stack is left over.
+private final class UnownedThread: @unchecked Sendable {
+    // @unchecked: `start` sets `thread` before the body runs, and only the next thread to end uses it.
+    private var thread: JoinableThread?
+    private static let lastEnded = Locked<UnownedThread?>(nil)
+
+    static func start(name: String, _ body: @escaping @Sendable () -> Void) throws(DurableLogError) {
+        let (own, isStarted) = (UnownedThread(), Pause())
+        own.thread = try DurableLogError.translating {
+            try JoinableThread(name: name) {
+                isStarted.wait(nanoseconds: .max)
+                body()
+                lastEnded.withLock { exchange(&$0, with: own) }?.thread?.join()
+            }
+        }
+        isStarted.end()
+    }
 }
 
 /// The way back to a task that waits for a thread. It must be used exactly once.

@@ -8,11 +8,25 @@ struct LogFolder {
     let path: String
     let platform: LogPlatform
 
-    init(path: String, platform: LogPlatform) { (self.path, self.platform) = (Self.trimmed(path), platform) }
+    init(path: String, platform: LogPlatform) throws(DurableLogError) {
+        (self.path, self.platform) = (try Self.absolute(path), platform)
+    }
 
-    /// The path without slashes at its end, which `LogLayout.parent` would take for the last component.
-    static func trimmed(_ path: String) -> String {
-        var path = path
+    var losses: LossFolders { LossFolders(path: path, fileSystem: platform.fileSystem) }
+
+    /// A path that stays valid when the working directory changes. It has no slashes at its end, which
+    /// `LogLayout.parent` would take for the last component.
+    static func absolute(_ given: String) throws(DurableLogError) -> String {
+        guard !given.isEmpty, !given.utf8.contains(0) else {
+            throw .invalidArgument("the path of the folder is empty or has a zero byte")
+        }
+        var path = given
+        if path.utf8.first != UInt8(ascii: "/") {
+            guard let start = Machine.currentDirectory else {
+                throw .invalidArgument("\(given) is relative, and the working directory is gone")
+            }
+            path = LogLayout.path(start, given)
+        }
         while path.utf8.count > 1, path.hasSuffix("/") { path.removeLast() }
         return path
     }
@@ -43,13 +57,16 @@ struct LogFolder {
             // need not be readable.
             try (try? platform.fileSystem.openDirectory(LogLayout.parent(of: path)))?.sync()
             try platform.fileSystem.syncDirectory(path)
-            let recovered = try store.recoverLog(Self.partition, in: store.directories[0], settings: settings)
-            if let cut = recovered.cutDamage {
-                throw DurableLogError.damaged(
-                    path: cut.path, position: cut.position,
-                    reason:
-                        "\(cut.reason); the records from there on are set aside; open again to go on"
-                )
+            let opened = store.directories[0]
+            let recovery = Result { try store.recoverLog(Self.partition, in: opened, settings: settings) }
+            // A recovery that has failed may have set records aside too.
+            let cut = try? recovery.get().cutDamage
+            try losses.keep(from: opened.directory, cut: cut)
+            let recovered = try recovery.get()
+            try losses.refuseUnaccepted()
+            // The engine has found no room for the folder of the loss.
+            if let cut {
+                throw DurableLogError.recordsLost(path: cut.path, position: cut.position, reason: cut.reason)
             }
             return (manager, try manager.adopt(recovered))
         } catch {

@@ -29,20 +29,20 @@ enum LogLoop {
     private static let syncWaitNanoseconds: UInt64 = 1_000_000
 
     static func run(
-        in folder: String, _ options: LogOptions, _ platform: LogPlatform, _ mailbox: Mailbox<LogRequest>,
+        in folder: LogFolder, _ options: LogOptions, _ mailbox: Mailbox<LogRequest>,
         _ status: Waiters<LogStatus>
     ) {
         do {
-            let log = try OpenLog(LogFolder(path: folder, platform: platform), options, status)
-            serve(log, mailbox)
-            let failure = log.close()
+            // The log is released first, so that a closed one has no descriptors.
+            let failure = serve(try OpenLog(folder, options, status), mailbox)
             status.change { ($0.phase, $0.failure) = (.closed, failure) }
         } catch {
             status.change { ($0.phase, $0.openingFailure) = (.closed, error) }
         }
     }
 
-    private static func serve(_ log: OpenLog, _ mailbox: Mailbox<LogRequest>) {
+    /// - Returns: the result of closing the log.
+    private static func serve(_ log: OpenLog, _ mailbox: Mailbox<LogRequest>) -> DurableLogError? {
         var requests: [LogRequest] = []
         var (isOpen, idleNanoseconds) = (true, UInt64(0))
         while isOpen {
@@ -57,5 +57,6 @@ enum LogLoop {
             requests.removeAll(keepingCapacity: true)
             idleNanoseconds = log.turn(waitNanoseconds: syncWaitNanoseconds)
         }
+        return log.close()
     }
 }

@@ -24,6 +24,8 @@ final class OpenLog: PartitionLogObserver {
     private let status: Waiters<LogStatus>
     /// In the order of their offsets. `LogOptions.bufferByteCount` limits them.
     private var waiting: [WaitingAppend] = []
+    /// Appends that have found no space. The segment may still have their bytes.
+    private var refused: [(reply: Reply<Range<Int64>>, error: DurableLogError)] = []
     private var maintenanceTime: UInt64 = 0
     private var checkpointTime: UInt64
 
@@ -105,6 +107,7 @@ final class OpenLog: PartitionLogObserver {
     }
 
     private func completeAppends() {
+        answerRefusedAppends()
         let (written, synced) = (log.writtenEndOffset, log.syncedEndOffset)
         let count = waiting.prefix { $0.offsets.upperBound <= ($0.durability == .synced ? synced : written) }
             .count
@@ -115,7 +118,19 @@ final class OpenLog: PartitionLogObserver {
             append.reply.succeed(append.offsets.lowerBound.rawValue..<append.offsets.upperBound.rawValue)
         }
         waiting.removeFirst(count)
-        if let failure { failAppends(with: failure) { _ in true } }
+        if let failure { failAppends(with: failure) }
+    }
+
+    /// `noSpace` promises that nothing was appended. That holds only when the engine has durably cut off what
+    /// the failed write has left, because recovery would accept its whole batches.
+    private func answerRefusedAppends() {
+        while !refused.isEmpty {
+            let appends = exchange(&refused, with: [])
+            let isCutOff = (try? log.syncNow()) != nil
+            for (reply, error) in appends {
+                reply.fail(isCutOff ? error : .inputOutput("a failed write was not undone: \(error)"))
+            }
+        }
     }
 
     private func publishStatus() {
@@ -123,15 +138,22 @@ final class OpenLog: PartitionLogObserver {
         status.change { ($0.offsets, $0.failure) = (offsets, failure) }
     }
 
-    private func failAppends(with error: DurableLogError, where isLost: (WaitingAppend) -> Bool) {
-        for append in waiting where isLost(append) { append.reply.fail(error) }
-        waiting.removeAll(where: isLost)
+    private func failAppends(with error: DurableLogError) {
+        for append in exchange(&waiting, with: []) { append.reply.fail(error) }
     }
 
     func logAdvanced(_ log: PartitionLog) {}
 
-    func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError) {
-        failAppends(with: DurableLogError(error)) { $0.offsets.upperBound > offset }
+    func logLostAppends(_ log: PartitionLog, from offset: Offset, because cause: LogError) {
+        let error = DurableLogError(cause)
+        for append in waiting where append.offsets.upperBound > offset {
+            if case .noSpace = error {
+                refused.append((append.reply, error))
+            } else {
+                append.reply.fail(error)
+            }
+        }
+        waiting.removeAll { $0.offsets.upperBound > offset }
     }
 
     // MARK: Deleting
@@ -188,7 +210,7 @@ final class OpenLog: PartitionLogObserver {
             do { try log.syncNow() } catch { syncFailure = DurableLogError(error) }
         }
         completeAppends()
-        failAppends(with: .inputOutput("the log was closed before the append was synced")) { _ in true }
+        failAppends(with: .inputOutput("the log was closed before the append was synced"))
         manager.close()
         manager.store.markCleanShutdown()
         return failure ?? syncFailure
