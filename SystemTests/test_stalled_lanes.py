@@ -98,6 +98,10 @@ def test_other_brokers_lead_while_a_lane_is_stalled(system, lane):
         assert told and not any(3 in found for found in told)
         if lane == 0:
             wait_for("the fencing", lambda: "broker fenced" in cluster.log(1) + cluster.log(2))
+        else:
+            # More than the lanes have together, so that the stalled one would have the fewest at some point.
+            connections += [connect(cluster.addresses[3]) for _ in range(4 * LANES)]
+            assert all(map(leaders_told, connections[4:]))
         found = finding(system, address, "lane-stalled")
         assert found["nodes"] == [3] and f"lane {lane} " in found["cause"]
     wait_for("the end", lambda: "lane runs again" in cluster.log(3))

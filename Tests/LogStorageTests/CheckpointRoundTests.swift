@@ -25,6 +25,20 @@ struct CheckpointRoundTests {
         node.settle()
     }
 
+    @Test("orderly restarts leave one producer snapshot")
+    func snapshotsOfRestarts() throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        let partition = TopicPartition(topic: "t", partition: 0)
+        _ = try node.manager.create(partition, settings: LogFixture.smallSegments())
+        for _ in 0..<4 {
+            try node.append(1, to: try #require(node.manager[partition]))
+            node.manager.close()
+            node.store.markCleanShutdown()
+            try node.restart(power: true)
+        }
+        #expect(try node.manager[partition]?.place.snapshotOffsets() == [Offset(4)])
+    }
+
     @Test("an idempotent producer leaves one snapshot at the log's end, however many checkpoints there are")
     func snapshotsDoNotPileUp() throws {
         let node = try LogManagerTests.Node(directories: ["/one"])

@@ -176,7 +176,7 @@ struct InventoryTests {
         #expect(rewrite.copiedByteCount == byteCount)
         var failure: String?
         repair.commit(rewrite) { failure = $0 }
-        repair.end(obstacle: failure, hasNoCopy: false)
+        repair.end(obstacle: failure, hasNoCopy: false) {}
         while failure == nil, let offset = try log(node).repairs.firstSuspectOffset {
             try check(node, at: offset)
         }

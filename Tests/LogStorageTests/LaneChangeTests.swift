@@ -124,6 +124,21 @@ struct LaneChangeTests {
         #expect(node.manager.prepareToLeaveLane(partition, cleaner: nil))
     }
 
+    @Test("flush.ms also syncs the appends of the previous lane")
+    func flushInterval() throws {
+        let node = try JournalFixture()
+        let (log, second) = (node.logs[0], try node.addLane())
+        var settings = log.configuration
+        settings.flushMilliseconds = 1_000
+        log.updateConfiguration(settings)
+        _ = try log.appendAsLeader(TestBatches.batch(), leaderEpoch: LeaderEpoch(1), durably: false)
+        try move(from: node.manager, to: second, of: node)
+        #expect(log.syncedEndOffset == Offset(1))
+        log.flushOverdue(by: second.lane.monotonicMilliseconds + 1_000)
+        node.settle()
+        #expect(log.syncedEndOffset == Offset(2))
+    }
+
     @Test(
         "a log that no lane takes keeps its directory from being marked as clean", arguments: [true, false])
     func abandoned(isTaken: Bool) throws {

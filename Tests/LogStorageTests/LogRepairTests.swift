@@ -89,7 +89,7 @@ struct LogRepairTests {
         while let offset = try log.repairs.firstSuspectOffset { try check(at: offset) }
         let repair = LogRepair(try log, in: node.manager)
         var failure: String?
-        defer { repair.end(obstacle: failure, hasNoCopy: false) }
+        defer { repair.end(obstacle: failure, hasNoCopy: false) {} }
         while case .rewrite(let rewrite) = try repair.nextStep(mayGiveUp: givesUp) {
             try rewrite.begin { _, _ in true }
             if !batches.isEmpty { try rewrite.take(.batches(BufferSlice(IOBuffer(copying: batches)))) }
@@ -110,7 +110,7 @@ struct LogRepairTests {
     func noGuess(isAbort: Bool) throws {
         _ = try loseMarker(isAbort: isAbort)
         for _ in 0..<2 {
-            LogRepair(try log, in: node.manager).end(obstacle: "no copy", hasNoCopy: true)
+            LogRepair(try log, in: node.manager).end(obstacle: "no copy", hasNoCopy: true) {}
             #expect(aborted(at: 0) == nil && aborted(at: 4) == [])
             try node.restart(power: true)
         }
@@ -180,6 +180,29 @@ struct LogRepairTests {
         for _ in 0..<2 {
             try repair(from: kind == .log ? batches : [])
             try log.syncNow()
+            try node.manager.checkpoint()
+        }
+        try node.append(1, to: log)
+        #expect(try log.repairs.damagedParts.isEmpty && values(of: log).count == 11)
+    }
+
+    @Test("so is a segment whose removal a thread finds when the log has already taken an append")
+    func removedBeforeAppend() throws {
+        try node.restart()
+        (node.manager.lane.queue as? SimulatedAppendQueue)?.threadUse = .exceptForWrites
+        node.store.directories[0].directory.removedFiles.observe { _ in }
+        node.manager.delete(partition, id: (1, 2))
+        _ = try node.manager.create(partition, settings: LogFixture.smallSegments())
+        try node.append(10, to: log)
+        try closeFiles()
+        let batches = Array(try #require(node.disk.writtenBytes(path(.log))).prefix(10 * size))
+        node.disk.erase(path(.log))
+        try node.append(1, to: log)
+        try #require(try log.writer.state == .stalled)
+        try check(at: .zero)
+        for _ in 0..<3 {
+            try repair(from: batches)
+            node.settle()
             try node.manager.checkpoint()
         }
         try node.append(1, to: log)

@@ -42,7 +42,7 @@ struct DamagedFollowerTests {
         log.place.onSuspicion = {}
         _ = try follow(2, inSync: [2, 3], fixture)
         #expect(fixture.manager.takeEffects(now: .zero).fetches.isEmpty)
-        LogRepair(log, in: fixture.manager.logs).end(obstacle: "no copy", hasNoCopy: true)
+        LogRepair(log, in: fixture.manager.logs).end(obstacle: "no copy", hasNoCopy: true) {}
         #expect(log.repairs.damagedRanges == [Offset(4)..<Offset(5)])
         let fetches = fixture.manager.takeEffects(now: .zero).fetches
         #expect(fetches.flatMap(\.partitions).map(\.fetchOffset) == [Offset(10)])

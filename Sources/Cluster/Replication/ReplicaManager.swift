@@ -234,7 +234,7 @@ public final class ReplicaManager {
         let partition = assignment.partition
         // Once is enough of what is tried again and again.
         if case .log(_, .awaitsFileWork) = error {
-            logs[partition]?.whenSettled { [weak logs] in logs?.noteLogChanged(partition) }
+            logs.reportWhenSettled(partition)
         } else if postponed[partition] == nil {
             logger.log(
                 .error, "partition offline", [LogField("partition", partition), LogField("reason", error)])

@@ -55,6 +55,7 @@ public final class Lane: @unchecked Sendable {
     var sleepDeadline = UInt64.max
     /// The number of open connections assigned to this lane, for balancing new ones between lanes.
     private let load = Atomic<Int>(0)
+    private let isStalled = Atomic(false)
     let inbox = Locked(Inbox())
     var working = Backlog<Work>()
     var timers = LaneTimers()
@@ -188,7 +189,11 @@ public final class Lane: @unchecked Sendable {
     /// Whether the lane waits in the kernel, or is about to, and has to be woken.
     var mustBeWoken: Bool { isAsleep.load(ordering: .sequentiallyConsistent) }
 
-    var connectionLoad: Int { load.load(ordering: .relaxed) }
+    /// The highest value while the lane is stalled, so that new connections go to others.
+    var connectionLoad: Int { isStalled.load(ordering: .relaxed) ? .max : load.load(ordering: .relaxed) }
+
+    /// Notes on any thread whether the lane's present turn does not end.
+    public func setStalled(_ value: Bool) { isStalled.store(value, ordering: .relaxed) }
 
     func connectionLoadChanged(by amount: Int) { load.add(amount, ordering: .relaxed) }
 

@@ -134,8 +134,9 @@ final class RepairAttempt {
 
     private func finish(_ obstacle: String? = nil) {
         outcome.obstacle = outcome.obstacle ?? obstacle
-        repair.end(obstacle: outcome.obstacle, hasNoCopy: hasNoCopy && !outcome.hasUnreachableCopy)
-        then(outcome)
+        repair.end(obstacle: outcome.obstacle, hasNoCopy: hasNoCopy && !outcome.hasUnreachableCopy) {
+            [self] in then(outcome)
+        }
     }
 
     private func advance() {

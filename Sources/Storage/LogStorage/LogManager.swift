@@ -130,9 +130,13 @@ public final class LogManager {
         }
     }
 
-    /// Calls `onLogChanged` at the end of the turn.
-    public func noteLogChanged(_ partition: TopicPartition) {
-        lane.watch(until: { true }) { [weak self] in self?.onLogChanged?(partition) }
+    /// Calls `onLogChanged` at the end of the turn in which a log is settled, unless it owes a refused step.
+    public func reportWhenSettled(_ partition: TopicPartition) {
+        guard let log = logs[partition] else { return }
+        log.whenSettled { [weak self] in
+            if log.writer.state == .stalled { return }
+            self?.lane.watch(until: { true }) { self?.onLogChanged?(partition) }
+        }
     }
 
     /// Closes a new log that has got no files.

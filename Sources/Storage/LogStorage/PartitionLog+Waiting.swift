@@ -23,10 +23,13 @@ extension PartitionLog {
     }
 
     /// Calls `step` when the log can be truncated at once, or has got further appends: it has no step, sync
-    /// or file work under way, and no entries in the journal.
+    /// or file work under way, no entries in the journal, and no move that is about to end.
     public func whenSettled(_ step: @escaping () -> Void) {
         let endOffset = logEndOffset
-        when({ [self] in logEndOffset > endOffset || isSettled(leavingJournal: true) }, then: step)
+        let isDone = { [self] in
+            logEndOffset > endOffset || !fileWorkState.isHandingOver && isSettled(leavingJournal: true)
+        }
+        when(isDone, then: step)
     }
 
     /// - Parameter leavingJournal: also takes the next step to void the log's entries there.

@@ -213,8 +213,18 @@ public final class PartitionLog {
         try checkUsable()
         if fileWorkState.isHandingOver { throw .awaitsFileWork(path: path) }
         if state != .changed { try beginChange(isAppend: isAppend) }
-        if writer.state != .ready { try writer.retry() }
+        if writer.state != .ready { try resumeWriter() }
         if truncationState.awaitsReplay { throw .awaitsFileWork(path: path) }
+    }
+
+    private func resumeWriter() throws(LogError) {
+        // A new log may wait for its name on any disk.
+        if writer.state == .held, writer.queuedByteCount > StepExecutor.congestedByteCount,
+            let hanging = manager?.store.directories.first(where: { $0.directory.activity.isHangingNow })
+        {
+            throw .diskHangs(path: hanging.directory.path)
+        }
+        try writer.retry()
     }
 
     private func beginChange(isAppend: Bool) throws(LogError) {

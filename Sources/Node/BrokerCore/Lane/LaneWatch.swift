@@ -136,6 +136,7 @@ package final class LaneWatch: TimerHandler, @unchecked Sendable {
         if begun.isEmpty && ended.isEmpty { return }
         for lane in ended { stalls[lane] = nil }
         for lane in begun { stalls[lane] = LaneStall(lane: lane, call: nil, directory: nil) }
+        for lane in lanes.transportLanes { lane.setStalled(stalls[lane.index] != nil) }
         // Act first: reading /proc and writing the log may wait for the same cause as the lane.
         publish()
         if begun.contains(0) { deposeOtherLanes() }

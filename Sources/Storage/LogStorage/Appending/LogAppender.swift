@@ -3,8 +3,8 @@ internal import RecordFormat
 internal import SystemIO
 
 /// The first stage of an append, on the lane: it validates the batches, gives them offsets, updates the
-/// producers and leader epochs, and queues them in the `LogWriter`. It touches no file. A refusal comes
-/// before the offsets, and leaves no trace.
+/// producers and leader epochs, and queues them in the `LogWriter`, which alone changes files. A refusal
+/// comes before the offsets.
 struct LogAppender {
     let log: PartitionLog
 

@@ -21,6 +21,9 @@ final class LogCreations {
     /// The partition that `create` is working on, which reports what happens meanwhile itself.
     private var current: TopicPartition?
 
+    /// One entry for each folder that is about to be removed, and may have the name of its partition.
+    private var reservedNames: [TopicPartition] = []
+
     init(_ manager: LogManager) { self.manager = manager }
 
     private var store: LogStore { manager.store }
@@ -74,11 +77,22 @@ final class LogCreations {
     /// Whether no deleted log has the partition's name, also after a crash, and no replay of the journal can
     /// write the entries of one into a new log.
     func isNameFree(of partition: TopicPartition) -> Bool {
-        !manager.deletions.contains(partition)
+        !manager.deletions.contains(partition) && !reservedNames.contains(partition)
             && !lane.journals.contains { $0.directory.failure == nil && $0.isRevoking(partition) }
     }
 
+    /// Keeps new logs from getting the partition's name until a job of the manager calls the result.
+    func reserveName(of partition: TopicPartition) -> () -> Void {
+        reservedNames.append(partition)
+        return { [weak self] in
+            if let index = self?.reservedNames.firstIndex(of: partition) {
+                self?.reservedNames.remove(at: index)
+            }
+        }
+    }
+
     private func awaitName(of partition: TopicPartition) throws(LogError) {
+        if reservedNames.contains(partition) { manager.fileWorker.finishJobs(of: manager) }
         try manager.deletions.finish(partition)
         for journal in lane.journals where journal.directory.failure == nil {
             try journal.directory.writing { try journal.wait { !journal.isRevoking(partition) } }

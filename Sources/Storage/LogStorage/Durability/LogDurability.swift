@@ -53,6 +53,7 @@ final class LogDurability: AppendCompletionHandler {
     init(after previous: LogDurability, _ queue: any AppendQueue, _ disk: LaneDisk) {
         (active, writtenEndOffset) = (previous.active, previous.writtenEndOffset)
         (progress, uncoveredByteCount) = (previous.progress, previous.uncoveredByteCount)
+        unsyncedSinceMilliseconds = previous.unsyncedSinceMilliseconds
         (self.queue, self.disk) = (disk.directory.failure == nil ? queue : nil, disk)
     }
 

@@ -31,6 +31,7 @@ public final class LogRepair {
     /// Whether all segments below `copiedEndOffset` are replaced, whatever becomes of the later ones.
     private var isCopyComplete = false
     private var hasSkipped = false
+    private var hasRetriedSteps = false
     /// The loads of transaction indexes for the next rewrite.
     private var loadCount = 0
     private var copiesFromReplica: Bool { copiedEndOffset > .zero }
@@ -69,6 +70,11 @@ public final class LogRepair {
     public func nextStep(mayGiveUp: Bool) throws(LogError) -> Step {
         invariant(log.integrity.isRepairing, "the repair of \(log.path) has ended")
         try log.checkUsable()
+        if log.writer.state == .stalled {
+            // A check may have found what the owed steps have failed at, which they can now do without.
+            if exchange(&hasRetriedSteps, with: true) { throw log.writer.interruption }
+            try log.writer.retry()
+        }
         if log.fileWork.hasJobs || log.writer.owesSteps { return .awaitFileWork }
         let found = log.segments.all.firstIndex {
             $0.baseOffset >= position && ($0.health.isDamaged || $0.baseOffset < copiedEndOffset)
@@ -239,7 +245,7 @@ public final class LogRepair {
     ///   - obstacle: why damage remains, if it does.
     ///   - hasNoCopy: all other copies lack the records too.
     ///   - then: is called when the log's state tells what the attempt has achieved.
-    public func end(obstacle: String?, hasNoCopy: Bool, then: @escaping () -> Void = {}) {
+    public func end(obstacle: String?, hasNoCopy: Bool, then: @escaping () -> Void) {
         invariant(log.integrity.isRepairing, "the repair of \(log.path) ends twice")
         log.cleaning.cancelRound()
         if isCopyComplete { log.integrity.leftovers.isPartlyCopied = false }

@@ -45,7 +45,9 @@ public final class SegmentCheck: @unchecked Sendable {
         isOfLastSegment = segment === log.segments.active
         if !isSealed {
             // A step may be changing the files.
-            guard log.writer.isIdle, (try? log.checkDiskAnswers()) != nil else { return nil }
+            guard log.writer.isIdle || log.writer.isStalledByLoss, (try? log.checkDiskAnswers()) != nil else {
+                return nil
+            }
             if !segment.hasTransactionsInMemory(log.fileWork.access()) {
                 let path = log.place.filePath(.transactionIndex, segment.baseOffset)
                 let read = DiskRead(

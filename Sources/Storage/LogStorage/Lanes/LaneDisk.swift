@@ -38,7 +38,7 @@ final class LaneDisk {
     private let syncs: DiskActivity.Meter
     private let appends: DiskActivity.Meter
 
-    /// Beyond this many, the lane does such syncs itself: a burst must not use up the file descriptors.
+    /// Beyond this many, a step does such syncs itself: a burst must not use up the file descriptors.
     private static let heldFileLimit = 4096
 
     /// Whether further files may stay open for syncs in the background.

@@ -39,7 +39,7 @@ extension LogManager {
 
     private func withdrawMove(of partition: TopicPartition) {
         guard let (path, directory, _) = announcedMoves.removeValue(forKey: partition) else { return }
-        removeCopy(in: directory) { path }
+        removeCopy(in: directory, then: {}) { path }
     }
 
     /// Begins moving a log by creating an empty copy in `target`. Discards the copy of any earlier move.
@@ -78,8 +78,10 @@ extension LogManager {
         guard let move = moves.removeValue(forKey: partition) else { return }
         let (lastJob, folder, checkpoints) = (move.abandon(), move.folder, move.target.checkpoints)
         // A move that has failed at its end leaves the copy's entry, which must not outlast the folder.
+        // That folder may have got the partition's name by the time of its removal.
         if move.isCheckpointed { checkpoints.remove(partition) }
-        removeCopy(in: move.target.directory) {
+        let free = move.isCheckpointed ? creations.reserveName(of: partition) : {}
+        removeCopy(in: move.target.directory, then: free) {
             lastJob?.perform()
             if checkpoints.hasUnwrittenRemovals { try? checkpoints.write() }
             return folder.withLock { $0 }
@@ -87,15 +89,17 @@ extension LogManager {
     }
 
     /// - Parameter prepare: runs in the job, and returns the folder to remove.
-    private func removeCopy(in directory: LogDirectory, _ prepare: @escaping @Sendable () -> String) {
-        guard directory.failure == nil else { return }
+    private func removeCopy(
+        in directory: LogDirectory, then: @escaping () -> Void, _ prepare: @escaping @Sendable () -> String
+    ) {
+        guard directory.failure == nil else { return then() }
         let remove = { @Sendable [store] in
             let path = prepare()
             guard try directory.fileSystem.attributes(of: path) != nil else { return }
             store.removeDirectory(path, of: directory, because: .otherCopy)
         }
         // `removeDirectory` logs its own errors.
-        try? fileWorker.start("removal of a copy", in: directory, for: self, remove) { _ in }
+        try? fileWorker.start("removal of a copy", in: directory, for: self, remove) { _ in then() }
     }
 
     /// Completes a move whose copy has nearly caught up; see `MoveCompletion`. The copy becomes the

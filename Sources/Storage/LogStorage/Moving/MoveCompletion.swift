@@ -115,6 +115,8 @@ final class MoveCompletion {
             takeOver()
             future.leaderEpochs.noteWritten(written)
             future.advanceHighWatermark(to: source.highWatermark)
+            // An election may have lowered it. That step is owed, so a refusal does not lose it.
+            try? future.compaction.setPurgedEndOffset(source.compaction.purgedEndOffset)
             then(.success(future))
         }
         // The continuation receives the error.

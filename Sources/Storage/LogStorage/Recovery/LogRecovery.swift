@@ -439,5 +439,20 @@ struct LogRecovery {
         log.producers = built.producers
         log.leftovers.doubt(from: built.doubtfulOffset)
         log.snapshotOffset = built.snapshotOffset
+        try removeSupersededSnapshots()
+    }
+
+    /// Each orderly stop writes a snapshot. The earlier one can go when that has proved to be intact, unless
+    /// it is that of a roll. Beside damage, any snapshot may be the last trace of a producer.
+    private func removeSupersededSnapshots() throws(IOError) {
+        guard opening.wasShutDownCleanly, log.damage.isEmpty, log.snapshotOffset == log.logEndOffset
+        else { return }
+        for entry in entries {
+            guard let name = LogLayout.parse(fileName: entry.name), name.kind == .producerSnapshot,
+                name.suffix == nil, name.baseOffset > log.segments.active.baseOffset,
+                name.baseOffset < log.logEndOffset
+            else { continue }
+            try SegmentSwap.removeIfPresent(LogLayout.path(place.path, entry.name), fileSystem)
+        }
     }
 }

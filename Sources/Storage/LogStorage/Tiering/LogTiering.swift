@@ -12,7 +12,7 @@ public struct LogTiering {
 
     /// Takes over the bounds of a new configuration.
     func followConfiguration() {
-        // Fails only for a log that is out of use.
+        // Fails only for a log that is out of use, or whose copy is about to take over this configuration.
         if let tier = log.configuration.remoteTier {
             try? log.advanceLogStart(
                 to: min(max(tier.startOffset, tier.restoredEndOffset), log.highWatermark))

@@ -19,7 +19,7 @@ final class CutStep: LogStep {
     private var source: StepSource?
     private var target: (file: (any File)?, baseOffset: Offset, byteCount: Int64)?
 
-    var kind: StepKind { .truncate }
+    var kind: StepKind { position == nil ? .discard : .truncate }
 
     init(
         endOffset: Offset, position: Int64?, oldByteCount: Int64?, removing removedBases: [Offset],
@@ -54,9 +54,15 @@ final class CutStep: LogStep {
         try removal.recordLoss()
         try source.removeSegments(&removedBases, removal)
         try staleEntries.erase()
-        let file = try opened ?? place.fileSystem.open(place.filePath(.log, baseOffset), .readWrite)
-        try removal.cut(file, of: baseOffset, at: byteCount, end: oldByteCount.take())
-        try file.sync(.data)
+        let path = place.filePath(.log, baseOffset)
+        // A repair replaces a file that was removed, and it cannot begin while this step is owed.
+        let isRemoved = (opened != nil || position == nil) && place.directory.removedFiles.isMissing(path)
+        // Linux reports a failed write-back once for each descriptor, and the lane may be syncing its own.
+        let own = isRemoved ? nil : try place.fileSystem.open(path, .readWrite)
+        if let file = opened ?? own {
+            try removal.cut(file, of: baseOffset, at: byteCount, end: oldByteCount.take())
+        }
+        try own?.sync(.data)
         try place.removeSnapshots(above: endOffset)
         if source.epochs.isDirty { try place.write(source.epochs) }
     }

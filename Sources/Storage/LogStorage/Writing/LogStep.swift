@@ -45,18 +45,22 @@ enum StepKind: String, CaseIterable {
     /// The same after a repair. The log can go on with its old state if this fails.
     case replayForRepair
     case truncate
+    /// Cuts off what a refused write may have left.
+    case discard
     /// Raises the purged end offset in its file.
     case raisePurgedEnd
     case lowerPurgedEnd
 
     /// Whether the log's state in memory relies on the step. A refusal then leaves it in the queue, and the
     /// log takes no appends until it has succeeded.
-    var isOwed: Bool { self == .save || self == .replay || self == .truncate || self == .lowerPurgedEnd }
+    var isOwed: Bool {
+        self == .save || self == .replay || self == .truncate || self == .discard || self == .lowerPurgedEnd
+    }
 
     /// Whether the step uses files that retention, compaction and checkpoints change too.
     var sharesFiles: Bool {
         switch self {
-        case .replay, .replayForRepair, .truncate, .raisePurgedEnd, .lowerPurgedEnd: true
+        case .replay, .replayForRepair, .truncate, .discard, .raisePurgedEnd, .lowerPurgedEnd: true
         case .create, .save, .open, .allocate, .trim, .write, .roll, .renew: false
         }
     }

@@ -75,6 +75,8 @@ final class LogWriter {
     var owesSteps: Bool { queue.owedCount > 0 || executor.runningKind?.isOwed == true }
     /// Whether no step and no write is queued or running.
     var isIdle: Bool { state == .ready && queue.isEmpty }
+    /// Whether steps are owed, but the files have the written batches and no others before their end.
+    var isStalledByLoss: Bool { state == .stalled && queue.truncationCount == 0 && !durability.hasTail }
     /// Whether nothing is in flight, and nothing begins before the next change of the log.
     var isAtRest: Bool {
         (isIdle || state == .stalled || state == .failed) && !isFlushDue && durability.isIdle

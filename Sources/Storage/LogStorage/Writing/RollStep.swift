@@ -4,8 +4,8 @@ internal import SystemIO
 
 /// Seals the active segment and creates the next one.
 ///
-/// All that a lack of space or descriptors can refuse comes first, and leaves the old segment active. The
-/// step waits for no sync. Its files are synced in the background, and until then no record of the new
+/// All that a lack of space or descriptors can refuse comes first, and leaves the old segment active. Unless
+/// descriptors are short, the step leaves its syncs to the background. Until they end, no record of the new
 /// segment counts as synced.
 final class RollStep: LogStep {
     /// The old segment, as `begin` has found it.

@@ -41,7 +41,7 @@ final class StepExecutor: AppendCompletionHandler {
     /// A disk that works off its queue at 10 MB a second is only busy, and its producers wait.
     private static let nanosecondsPerByte: UInt64 = 100
     /// Queued appends hold the memory of their requests, which the other disks need too.
-    private static let congestedByteCount = 16 << 20
+    static let congestedByteCount = 16 << 20
     /// The files that a roll or the saving of a new log may open for its syncs.
     private static let heldFileCount = 4
 

@@ -14,6 +14,7 @@ struct StepQueue {
     /// The bytes of the groups in `entries`.
     private var closedByteCount = 0
     private(set) var rollCount = 0
+    private(set) var truncationCount = 0
     private(set) var owedCount = 0
 
     var hasEntries: Bool { !entries.isEmpty }
@@ -62,6 +63,7 @@ struct StepQueue {
 
     private mutating func count(_ kind: StepKind, _ change: Int) {
         if kind == .roll { rollCount += change }
+        if kind == .truncate { truncationCount += change }
         if kind.isOwed { owedCount += change }
     }
 }
