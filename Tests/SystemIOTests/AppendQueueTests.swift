@@ -64,12 +64,27 @@ struct AppendQueueTests {
 
     func token(_ value: UInt64) -> CompletionToken { CompletionToken(rawValue: value) }
 
+    private final class Job: DiskJob {
+        let release = Pause()
+        func perform() { release.wait(nanoseconds: 30_000_000_000) }
+    }
+
+    @Test("The end of a job signals the ring's descriptor without a request of the ring, which would be late")
+    func jobSignal() throws {
+        let (queue, recorder, job) = (try RingAppendQueue(), Recorder(), Job())
+        queue.jobs = try EpollAppendQueue(threadUse: .exceptForWrites)
+        var wait = pollfd(fd: try #require(queue.completionDescriptor), events: Int16(POLLIN), revents: 0)
+        queue.perform(job, onDevice: 1, token(1), recorder)
+        queue.submit()
+        #expect(queue.ring.outstanding == 0 && !queue.hasDeliverableEvents)
+        job.release.end()
+        while poll(&wait, 1, 30_000) < 0 {}
+        #expect(wait.revents == POLLIN && queue.hasDeliverableEvents)
+        #expect(queue.poll(waitNanoseconds: 0) == 1 && queue.pendingCount == 0)
+    }
+
     @Test("A job runs on another thread, beside the syncs, and wakes a poll", arguments: QueueKind.allCases)
     func jobs(_ kind: QueueKind) throws {
-        final class Job: DiskJob {
-            let release = Pause()
-            func perform() { release.wait(nanoseconds: 30_000_000_000) }
-        }
         let (queue, recorder, job) = (try kind.make(), Recorder(), Job())
         (queue as? RingAppendQueue)?.jobs = try EpollAppendQueue(threadUse: .exceptForWrites)
         queue.perform(job, onDevice: 1, token(1), recorder)

@@ -49,7 +49,7 @@ final class MailboxThread<Message: Sendable>: Sendable {
     init(name: String, _ body: @escaping @Sendable (Mailbox<Message>) -> Void) throws(DurableLogError) {
         let mailbox = Mailbox<Message>()
         self.mailbox = mailbox
-        try UnownedThread.start(name: name) { body(mailbox) }
+        try DurableLogError.translating { try JoinableThread(name: name) { body(mailbox) }.detach() }
     }
 
     deinit { mailbox.close() }
@@ -86,25 +86,6 @@ extension JobThread {
             }
             if !post(job) { reply.fail(.closed) }
         }
-    }
-}
-
-/// A thread that nobody waits for. Each one that ends joins the one before, so only one stack is left over.
-private final class UnownedThread: @unchecked Sendable {
-    // @unchecked: `start` sets `thread` before the body runs, and only the next thread to end uses it.
-    private var thread: JoinableThread?
-    private static let lastEnded = Locked<UnownedThread?>(nil)
-
-    static func start(name: String, _ body: @escaping @Sendable () -> Void) throws(DurableLogError) {
-        let (own, isStarted) = (UnownedThread(), Pause())
-        own.thread = try DurableLogError.translating {
-            try JoinableThread(name: name) {
-                isStarted.wait(nanoseconds: .max)
-                body()
-                lastEnded.withLock { exchange(&$0, with: own) }?.thread?.join()
-            }
-        }
-        isStarted.end()
     }
 }
 

@@ -28,21 +28,26 @@ final class DeviceThreads: Sendable {
 
     /// The results for one queue.
     final class Outcomes: @unchecked Sendable {
-        // @unchecked: `results` is touched only with the lock held, and any thread may signal an event.
+        // @unchecked: the variables are touched only with the lock held, and any thread may signal an event.
 
         /// Signalled when there are results to take.
         let event: EventDescriptor
         private let lock = ContendedLock()
         private var results = Backlog<(index: Int, failure: IOError?)>()
+        private var secondEvent: EventDescriptor?
 
         init() throws(IOError) { event = try EventDescriptor() }
 
+        func alsoSignal(_ other: EventDescriptor) { lock.withLock { secondEvent = other } }
+
         fileprivate func add(_ index: Int, _ failure: IOError?) {
-            let isFirst = lock.withLock {
+            let (isFirst, second) = lock.withLock {
                 results.append((index, failure))
-                return results.count == 1
+                return (results.count == 1, secondEvent)
             }
-            if isFirst { event.signal() }
+            guard isFirst else { return }
+            second?.signal()
+            event.signal()
         }
 
         var isEmpty: Bool { lock.withLock { results.isEmpty } }

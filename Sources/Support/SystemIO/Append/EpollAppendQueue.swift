@@ -17,7 +17,7 @@ public final class EpollAppendQueue: AppendQueue {
     private var ready = Backlog<ReadyEvent>()
     /// Requests that the threads have.
     private var runningCount = 0
-    private let outcomes: DeviceThreads.Outcomes
+    let outcomes: DeviceThreads.Outcomes
     private let epoll: OwnedDescriptor
     private let threads: DeviceThreads
     /// The pools used so far, which spares the lock that all lanes share.

@@ -31,15 +31,15 @@ public final class RingAppendQueue: AppendQueue {
     public var threadUse: DiskThreadUse { jobs?.threadUse ?? .none }
     public var pendingCount: Int { requests.count + jobCount }
     public var hasDeliverableEvents: Bool {
-        !ready.isEmpty || !backlog.isEmpty || hasCompletions || areJobsUnsubmitted
+        !ready.isEmpty || !backlog.isEmpty || hasCompletions || areJobsUnsubmitted || haveJobsEnded
     }
 
     let ring: SubmissionRing
     /// Runs the jobs. Set it before the first use.
     var jobs: EpollAppendQueue?
     private var jobCount = 0
-    /// Whether jobs were queued since the last submission, or the ring does not watch their event.
     private var areJobsUnsubmitted = false
+    /// Whether the ring polls the event of `jobs`, which only a blocking wait needs.
     private var watchesJobs = false
     private let writeMethod: WriteMethod
     private let requests = AppendRequestPool(givesVectors: true)
@@ -57,6 +57,7 @@ public final class RingAppendQueue: AppendQueue {
     private let clock = SystemClock()
 
     private var hasCompletions: Bool { !unhandled.isEmpty || ring.hasCompletions }
+    private var haveJobsEnded: Bool { jobCount > 0 && jobs?.outcomes.isEmpty == false }
 
     /// - Parameters:
     ///   - entries: requests handed over at once; more wait for the next batch.
@@ -93,6 +94,9 @@ public final class RingAppendQueue: AppendQueue {
         do {
             let made = try EventDescriptor()
             try ring.signalCompletions(to: made)
+            // Not through the ring: Linux delays the signal of an eventfd that another one has caused by an
+            // RCU grace period, of 10 ms and more (`io_eventfd_signal`).
+            jobs?.outcomes.alsoSignal(made)
             event = made
             return made.descriptor
         } catch {
@@ -157,7 +161,7 @@ public final class RingAppendQueue: AppendQueue {
     /// Turns what waits into entries of the ring, as far as they fit.
     /// - Returns: whether nothing waits any more.
     private func prepareBacklog() -> Bool {
-        if areJobsUnsubmitted, !submitJobs() { return false }
+        if exchange(&areJobsUnsubmitted, with: false) { jobs?.submit() }
         while let index = backlog.first {
             guard hasRoomForRequest else { return false }
             _ = backlog.removeFirst()
@@ -171,15 +175,10 @@ public final class RingAppendQueue: AppendQueue {
             && ring.outstanding + Self.entriesPerRequest <= ring.completionCapacity
     }
 
-    /// - Returns: false if the ring has no room to watch for their ends.
-    private func submitJobs() -> Bool {
-        guard let jobs else { return true }
-        jobs.submit()
-        if !watchesJobs, hasRoomForRequest {
-            watchesJobs = ring.prepareReadable(jobs.event.descriptor, userData: Self.jobsUserData)
-        }
-        areJobsUnsubmitted = !watchesJobs
-        return watchesJobs
+    /// Has the end of a job end a wait in the ring. Without room for that, other requests end the wait.
+    private func watchJobs() {
+        guard let jobs, jobCount > 0, !watchesJobs, hasRoomForRequest else { return }
+        watchesJobs = ring.prepareReadable(jobs.event.descriptor, userData: Self.jobsUserData)
     }
 
     /// Asks for the next step of a request: there is room for two entries.
@@ -260,13 +259,9 @@ public final class RingAppendQueue: AppendQueue {
     private static let jobsUserData: UInt64 = 0
 
     private func deliverJobs() -> Int {
-        guard let jobs else { return 0 }
-        watchesJobs = false
-        // Before the outcomes are taken, so that a later one signals again.
-        jobs.event.clear()
+        guard let jobs, haveJobsEnded else { return 0 }
         let count = jobs.poll(waitNanoseconds: 0)
         jobCount = jobs.pendingCount
-        if jobCount > 0 { (areJobsUnsubmitted, isSubmissionOwed) = (true, true) }
         return count
     }
 
@@ -285,6 +280,7 @@ public final class RingAppendQueue: AppendQueue {
             _ = enter { () throws(IOError) in try ring.submit(sparing: event) }
             delivered = deliverReady() + drain()
         }
+        delivered += deliverJobs()
         if delivered == 0 { delivered = waitForEvent(waitNanoseconds) }
         // What was asked for before this call does not wait for the next.
         if isSubmissionOwed { submit() }
@@ -304,9 +300,10 @@ public final class RingAppendQueue: AppendQueue {
                 left = end > now ? end - now : 0
             }
             isSubmissionOwed = !prepareBacklog()
-            if !ready.isEmpty || !unhandled.isEmpty { left = 0 }
+            if !ready.isEmpty || !unhandled.isEmpty || haveJobsEnded { left = 0 }
+            if left != 0 { watchJobs() }
             _ = enter { () throws(IOError) in try ring.submitAndWait(nanoseconds: left) }
-            delivered += deliverReady() + drain()
+            delivered += deliverReady() + drain() + deliverJobs()
             if left == 0 { break }
         }
         return delivered
@@ -350,7 +347,12 @@ public final class RingAppendQueue: AppendQueue {
     }
 
     private func handleCompletion(_ completion: RingCompletion) -> Int {
-        if completion.userData == Self.jobsUserData { return deliverJobs() }
+        if completion.userData == Self.jobsUserData {
+            watchesJobs = false
+            // Before the outcomes are taken, so that a later one signals again.
+            jobs?.event.clear()
+            return deliverJobs()
+        }
         let index = Int(completion.userData & 0xFFFF_FFFF)
         let generation = UInt32(completion.userData >> 32) & AppendRequestPool.generationMask
         guard let step = Step(rawValue: completion.userData >> 56), index < requests.places.count,

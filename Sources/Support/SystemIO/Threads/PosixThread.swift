@@ -82,7 +82,7 @@ public final class JoinableThread {
     }
 
     /// Lets the thread end by itself.
-    func detach() {
+    public func detach() {
         if let started = thread.take() { started.detach() }
     }
 }
