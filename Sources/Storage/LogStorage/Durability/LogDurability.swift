@@ -177,6 +177,8 @@ final class LogDurability: AppendCompletionHandler {
     }
 
     private func addTicket(_ purpose: SyncProgress.Purpose, files: FileSyncs? = nil) -> CompletionToken {
+        invariant(
+            purpose.isOfActiveSegment == (files == nil), "the syncs of a \(purpose) name the wrong files")
         let token = newToken()
         progress.add(
             SyncProgress.Ticket(

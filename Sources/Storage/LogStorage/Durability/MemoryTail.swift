@@ -58,6 +58,7 @@ struct MemoryTail {
             end += batches[index].byteCount
             index += 1
         }
+        invariant(end - unwritten.upperBound == extent.byteCount, "a tail has got other bytes than planned")
         unwritten = unwritten.lowerBound..<end
         latest = (firstOffset, extent.byteCount)
     }

@@ -27,6 +27,7 @@ struct AppendGroup {
     @inline(__always)
     mutating func add(_ slice: BufferSlice, endOffset: Offset, _ contents: SegmentContents) {
         invariant(slice.byteCount > 0, "an append at \(endOffset) has no bytes")
+        invariant(isEmpty || endOffset > self.endOffset, "the appends of a group are out of order")
         batches.append(slice)
         byteCount += slice.byteCount
         (self.endOffset, self.contents) = (endOffset, contents)

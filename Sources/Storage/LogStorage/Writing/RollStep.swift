@@ -127,6 +127,7 @@ final class RollStep: LogStep {
             segment.health.digests?.offsets = digests.offsets
             segment.health.digests?.times = digests.times
         }
+        invariant(segment.byteCount == old.byteCount, "\(segment.filePath) has grown during its roll")
         writer.active.seal(deferring: syncs)
         let next = LogSegment(empty: files.copy(in: log.place), now: now)
         log.segments.append(next)

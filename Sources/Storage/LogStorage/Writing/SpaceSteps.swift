@@ -46,6 +46,7 @@ final class AllocationStep: LogStep {
     }
 
     private func allocate(upTo end: Int64, in file: any File, _ directory: LogDirectory) throws(IOError) {
+        invariant(end > allocatedByteCount, "an allocation up to byte \(end) adds nothing")
         try file.allocate(allocatedByteCount..<end)
         directory.noteAllocation(end - exchange(&allocatedByteCount, with: end))
     }

@@ -124,6 +124,7 @@ final class StepExecutor: AppendCompletionHandler {
     private func takeRun() -> Run? {
         guard let taken = run.take() else { return nil }
         count(taken.step.kind, -1)
+        invariant(disk.jobCount >= 0 && disk.creationCount >= 0, "a \(taken.step.kind) has ended twice")
         noteQueued(byteCount: 0)
         return taken
     }

@@ -65,5 +65,6 @@ struct StepQueue {
         if kind == .roll { rollCount += change }
         if kind == .truncate { truncationCount += change }
         if kind.isOwed { owedCount += change }
+        invariant(rollCount >= 0 && truncationCount >= 0 && owedCount >= 0, "a \(kind) is dequeued twice")
     }
 }

@@ -30,7 +30,7 @@ extension BrokerSettings {
     public static let backEnd = BrokerSetting<BackEndChoice>(
         "dmq.io.back.end", default: .automatic,
         meaning: "the kernel interface for network and disk I/O; `auto` uses io_uring, or epoll if"
-            + " io_uring is unavailable")
+            + " io_uring is unavailable; before Linux 6.15 it uses epoll for the network")
     static let leastMemoryBytes: Int64 = 128 << 20
     public static let memoryBytes = BrokerSetting<Int64>(
         "dmq.memory.bytes", default: -1, .atLeast(leastMemoryBytes, or: -1), .bytes,
