@@ -38,6 +38,21 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         var firstLiveSequence: UInt64 = 1
     }
 
+    /// The logs that have got entries since the last checkpoint began.
+    private struct ListedLogs {
+        /// The first frame after that.
+        let firstSequence: UInt64
+        var logs: [JournaledLog] = []
+
+        func lacks(_ log: JournaledLog) -> Bool { log.lastSequence < firstSequence }
+    }
+
+    /// What the metrics report.
+    struct Figures {
+        var statistics = JournalStatistics()
+        var writeTimes = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
+    }
+
     let directory: LogDirectory
     let options: JournalOptions
     let runner: any DiskJobRunner
@@ -64,14 +79,11 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     private var isNeededByNextStart = false
     /// The first live frame, as the disk says.
     private var firstLiveSequence: UInt64 = 1
-    /// The logs that have got entries since the last checkpoint began, and the first frame after that.
-    private var listed: [JournaledLog] = []
-    private var firstListedSequence: UInt64 = 1
+    private var listed = ListedLogs(firstSequence: 1)
     private var checkpoint: JournalCheckpoint?
     /// Checkpoints run until this frame is retired, however much room there is.
     private var wantedSequence: UInt64 = 0
-    private var statistics = JournalStatistics()
-    private var writeTimes = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
+    private var counted = Figures()
 
     /// After a failed attempt to use a file, this many times the usual demand is needed for the next one.
     private static let retryFactor = 256
@@ -154,10 +166,10 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         }
     }
 
-    var figures: (statistics: JournalStatistics, writeTimes: HistogramTable) {
+    var figures: Figures {
         lock.withLock {
-            statistics.fileByteCount = space.byteCount
-            return (statistics, writeTimes.separated())
+            counted.statistics.fileByteCount = space.byteCount
+            return Figures(statistics: counted.statistics, writeTimes: counted.writeTimes.separated())
         }
     }
 
@@ -181,17 +193,17 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         lock.acquire()
         defer { lock.release() }
         guard state == .open else { return nil }
-        let isNew = log.lastSequence < firstListedSequence
+        let isNew = listed.lacks(log)
         let byteCount = frames.filling.byteCount + entryByteCount
         guard space.hasRoom(forFrameOf: byteCount, addsLog: isNew) else {
-            statistics.overflowCount += 1
+            counted.statistics.overflowCount += 1
             return nil
         }
         if isNew {
-            listed.append(log)
+            listed.logs.append(log)
             space.logCount += 1
         }
-        statistics.entryCount += 1
+        counted.statistics.entryCount += 1
         log.member.copying.acquire()
         return (frames.filling.reserve(entryByteCount: entryByteCount), noteEntry(of: log.member))
     }
@@ -241,7 +253,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     private func advanceCheckpoint() {
         guard takesFrames else { return }
         // The newest frame is always live, so an empty one alone is no reason for a checkpoint.
-        let hasOldFrames = firstLiveSequence < frames.nextSequence - 1 || !listed.isEmpty
+        let hasOldFrames = firstLiveSequence < frames.nextSequence - 1 || !listed.logs.isEmpty
         // A checkpoint begins between two frames, so that it covers whole ones.
         if checkpoint == nil, frames.filling.isEmpty,
             wantedSequence >= firstLiveSequence || hasOldFrames && space.isHalfFull
@@ -256,8 +268,9 @@ final class Journal: DiskJobSource, @unchecked Sendable {
 
     private func beginCheckpoint() {
         invariant(checkpoint == nil, "two checkpoints of the journal overlap")
-        checkpoint = JournalCheckpoint(of: listed, firstLiveSequence: frames.nextSequence, space, options)
-        (listed, firstListedSequence) = ([], frames.nextSequence)
+        checkpoint = JournalCheckpoint(
+            of: listed.logs, firstLiveSequence: frames.nextSequence, space, options)
+        listed = ListedLogs(firstSequence: frames.nextSequence)
     }
 
     private var isRetirementDue: Bool {
@@ -275,8 +288,9 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         firstLiveSequence = done.firstLiveSequence
         space.release(before: position)
         space.logCount -= done.logCount
-        invariant(space.logCount == listed.count, "the journal keeps room for another number of revocations")
-        statistics.checkpointCount += 1
+        invariant(
+            space.logCount == listed.logs.count, "the journal keeps room for another number of revocations")
+        counted.statistics.checkpointCount += 1
         noteNewsForAll()
     }
 
@@ -328,14 +342,14 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         guard state == .open || state == .creating else { return }
         state = .draining
         if checkpoint == nil { beginCheckpoint() }
-        checkpoint?.hurry(adding: exchange(&listed, with: []))
+        checkpoint?.hurry(adding: exchange(&listed.logs, with: []))
     }
 
     private func finishRemoval() {
-        invariant(state == .removing && listed.isEmpty, "the journal was removed with live entries")
+        invariant(state == .removing && listed.logs.isEmpty, "the journal was removed with live entries")
         frames.restart()
         nextSequence.store(frames.nextSequence, ordering: .relaxed)
-        (firstLiveSequence, firstListedSequence) = (frames.nextSequence, frames.nextSequence)
+        (firstLiveSequence, listed) = (frames.nextSequence, ListedLogs(firstSequence: frames.nextSequence))
         (file, checkpoint, space) = (nil, nil, JournalSpace(options))
         demandCount = -Self.retryFactor * options.demandCount
         state = .absent
@@ -395,8 +409,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         nextSequence.store(frames.nextSequence, ordering: .relaxed)
         (frame.file, frame.position) = (file, space.allocate(frame.paddedByteCount))
         if checkpoint?.firstLiveSequence == sequence { checkpoint?.firstLivePosition = frame.position }
-        statistics.writeCount += 1
-        statistics.writtenByteCount += frame.paddedByteCount
+        counted.statistics.writeCount += 1
+        counted.statistics.writtenByteCount += frame.paddedByteCount
         return frame
     }
 
@@ -411,7 +425,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         if let error = frame.failure { if error.meansNoRoom { warn(error) } else { directory.fail(error) } }
         change(schedules: false) {
             let now = runner.now
-            writeTimes.record(Int(now - frame.start), row: 0)
+            counted.writeTimes.record(Int(now - frame.start), row: 0)
             directory.scheduler.noteWait(nanoseconds: now - frame.start)
             frames.finish(frame, now: now)
             if frames.isBroken { drain() } else { finishCheckpoint() }
