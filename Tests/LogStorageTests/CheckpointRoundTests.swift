@@ -39,6 +39,25 @@ struct CheckpointRoundTests {
         #expect(try node.manager[partition]?.place.snapshotOffsets() == [Offset(4)])
     }
 
+    @Test("a start that finds a damaged segment keeps the earlier producer snapshot")
+    func snapshotsBesideDamage() throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        let partition = TopicPartition(topic: "t", partition: 0)
+        let first = try node.manager.create(partition, settings: LogFixture.smallSegments())
+        try node.append(2, to: first)
+        try first.roll()
+        for isLast in [false, true] {
+            try node.append(1, to: try #require(node.manager[partition]))
+            node.manager.close()
+            node.store.markCleanShutdown()
+            if isLast { node.disk.erase("/one/t-0/" + LogLayout.fileName(.log, .zero)) }
+            try node.restart(power: true)
+        }
+        let log = try #require(node.manager[partition])
+        #expect(!log.repairs.damagedParts.isEmpty)
+        #expect(try log.place.snapshotOffsets().contains(Offset(3)))
+    }
+
     @Test("an idempotent producer leaves one snapshot at the log's end, however many checkpoints there are")
     func snapshotsDoNotPileUp() throws {
         let node = try LogManagerTests.Node(directories: ["/one"])

@@ -85,11 +85,17 @@ struct LogRepairTests {
     }
 
     /// Makes one attempt, as the broker does.
-    private func repair(from batches: [UInt8] = [], givesUp: Bool = false) throws {
+    private func repair(
+        from batches: [UInt8] = [], givesUp: Bool = false, beforeEnd: () -> Void = {},
+        then: @escaping () -> Void = {}
+    ) throws {
         while let offset = try log.repairs.firstSuspectOffset { try check(at: offset) }
         let repair = LogRepair(try log, in: node.manager)
         var failure: String?
-        defer { repair.end(obstacle: failure, hasNoCopy: false) {} }
+        defer {
+            beforeEnd()
+            repair.end(obstacle: failure, hasNoCopy: false, then: then)
+        }
         while case .rewrite(let rewrite) = try repair.nextStep(mayGiveUp: givesUp) {
             try rewrite.begin { _, _ in true }
             if !batches.isEmpty { try rewrite.take(.batches(BufferSlice(IOBuffer(copying: batches)))) }
@@ -114,6 +120,23 @@ struct LogRepairTests {
             #expect(aborted(at: 0) == nil && aborted(at: 4) == [])
             try node.restart(power: true)
         }
+    }
+
+    @Test("a repair reports its end only when the producer state is derived again")
+    func lateEnd() throws {
+        let threads = SimulatedFileThreads()
+        let marker = try loseMarker(isAbort: false)
+        let log = try log
+        var wasRepairing: Bool?
+        try repair(
+            from: marker, beforeEnd: { node.manager.fileWorker.submit = { threads.add($1, then: $2) } },
+            then: { wasRepairing = log.integrity.isRepairing })
+        #expect(wasRepairing == nil)
+        repeat {
+            threads.runAll()
+            node.settle()
+        } while !threads.isIdle
+        #expect(wasRepairing == false && log.integrity.leftovers.doubtfulOffset == nil)
     }
 
     @Test("doubt about later indexes survives a restart after the repair", arguments: [false, true])

@@ -125,6 +125,16 @@ struct PipelineTests {
         #expect(log.syncedEndOffset == Offset(1))
     }
 
+    @Test("a truncation syncs a descriptor of its own, so that the lane's still gets a failed write-back")
+    func ownDescriptor() throws {
+        let fixture = try JournalFixture()
+        try fixture.acknowledge("second", "third")
+        let operations = try fixture.operations { try fixture.logs[0].truncate(to: Offset(1)) }
+            .filter { $0.subject == JournalFixture.segmentPath() }.map(\.operation)
+        #expect(operations.last == .sync && operations.contains(.truncate))
+        #expect(operations.dropLast().last { $0 == .open || $0 == .sync } == .open)
+    }
+
     @Test("an allocation ends with a page, also for a batch above its step")
     func wholePages() {
         var fill = SegmentFill(baseOffset: .zero, createdMilliseconds: 0, LogConfiguration())

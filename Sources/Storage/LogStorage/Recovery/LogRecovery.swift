@@ -70,6 +70,7 @@ struct LogRecovery {
         try publishIndexes()
         reportDamage()
         try noteMissingEnd()
+        try removeSupersededSnapshots()
         log.isUntouched = opening.wasShutDownCleanly && !hasChanged && scannedFrom == nil
         return log
     }
@@ -439,7 +440,6 @@ struct LogRecovery {
         log.producers = built.producers
         log.leftovers.doubt(from: built.doubtfulOffset)
         log.snapshotOffset = built.snapshotOffset
-        try removeSupersededSnapshots()
     }
 
     /// Each orderly stop writes a snapshot. The earlier one can go when that has proved to be intact, unless

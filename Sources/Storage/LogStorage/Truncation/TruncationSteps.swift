@@ -59,7 +59,7 @@ final class CutStep: LogStep {
         let isRemoved = (opened != nil || position == nil) && place.directory.removedFiles.isMissing(path)
         // Linux reports a failed write-back once for each descriptor, and the lane may be syncing its own.
         let own = isRemoved ? nil : try place.fileSystem.open(path, .readWrite)
-        if let file = opened ?? own {
+        if let file = own ?? opened {
             try removal.cut(file, of: baseOffset, at: byteCount, end: oldByteCount.take())
         }
         try own?.sync(.data)
