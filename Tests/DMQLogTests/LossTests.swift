@@ -79,8 +79,27 @@ struct LossTests {
         #expect(has(tail, in: folders, disk))
     }
 
-    @Test("a power cut at any write of the recovery neither hides the loss nor costs its records")
-    func interruptedRecovery() async throws {
+    @Test(
+        "a quota does not cost the records of a loss, although the disk reports room",
+        arguments: ["-stray", ".log.aside"])
+    func quota(suffix: String) async throws {
+        let disk = SimulatedDisk(seed: 3)
+        let (_, tail) = try await damage(disk)
+        disk.install(
+            DiskFaultPlan([
+                DiskFault(
+                    paths: .hasSuffix(suffix), changesOnly: true, trigger: .from(1), effect: .fail(.noSpace))
+            ]))
+        await #expect(throws: DurableLogError.self) { try await disk.openLog() }
+        disk.liftFaults()
+        #expect(try await reportedLoss(disk) != nil)
+        #expect(has(tail, in: try await disk.acceptLoss(), disk))
+    }
+
+    @Test(
+        "a power cut at any write of the recovery neither hides the loss nor costs its records",
+        arguments: [false, true])
+    func interruptedRecovery(fillsDisk: Bool) async throws {
         for change in 1... {
             var generator = SeededGenerator(seed: UInt64(change))
             let disk = SimulatedDisk(seed: UInt64(change))
@@ -90,6 +109,7 @@ struct LossTests {
             let wasInterrupted = disk.hasLostPower
             disk.crash(&generator)
             disk.liftFaults()
+            if fillsDisk { disk.setCapacity(disk.usedByteCount + (4 << 20) - 8192) }
             #expect(try await reportedLoss(disk) != nil, "change \(change)")
             #expect(has(tail, in: try await disk.acceptLoss(), disk), "change \(change)")
             #expect(try await disk.openLog().offsets == 0..<1, "change \(change)")

@@ -21,6 +21,8 @@ public struct LogStoreConfiguration: Sendable {
     /// `dmq.segment.recycle.bytes`: how many bytes of deleted segment files each log directory keeps, to
     /// reuse them for new segments. 0 turns the reuse off.
     public var recycleByteCount: Int64 = 0
+    /// Whether the set-aside records of a loss stay even if appends need their space.
+    public var keepsLosses = false
     /// `num.recovery.threads.per.data.dir`.
     public var recoveryThreadsPerDirectory = 2
     /// `dmq.open.segments.max`; see `FileBudget`.

@@ -44,6 +44,7 @@ struct LogFolder {
         var configuration = LogStoreConfiguration(directoryPaths: [path])
         configuration.clusterID = Self.clusterID
         configuration.reserveByteCount = Self.reserveByteCount
+        configuration.keepsLosses = true
         let store = try LogStore(
             configuration, fileSystem: platform.fileSystem, timeSource: platform.clock, logger: .silent
         ) {
@@ -60,14 +61,9 @@ struct LogFolder {
             let opened = store.directories[0]
             let recovery = Result { try store.recoverLog(Self.partition, in: opened, settings: settings) }
             // A recovery that has failed may have set records aside too.
-            let cut = try? recovery.get().cutDamage
-            try losses.keep(from: opened.directory, cut: cut)
+            try losses.keep(from: opened.directory, cut: try? recovery.get().cutDamage)
             let recovered = try recovery.get()
             try losses.refuseUnaccepted()
-            // The engine has found no room for the folder of the loss.
-            if let cut {
-                throw DurableLogError.recordsLost(path: cut.path, position: cut.position, reason: cut.reason)
-            }
             return (manager, try manager.adopt(recovered))
         } catch {
             store.closeUnused(newPaths: [])

@@ -8,8 +8,8 @@ internal import SystemIO
 ///
 /// | suffix | state |
 /// | --- | --- |
-/// | `-stray` | made by the engine, which deletes its records when appends need the space |
-/// | `-lost` | out of the engine's reach; the log cannot be opened |
+/// | `-stray` | made by the engine, and not yet taken over |
+/// | `-lost` | the log cannot be opened |
 /// | `-accepted` | the log goes on |
 struct LossFolders: Sendable {
     let path: String

@@ -22,7 +22,7 @@ struct DirectoryOpener {
         let lock = try takeLock()
         let directory = LogDirectory(
             path: path, fileSystem: fileSystem, logger: logger,
-            reserveByteCount: configuration.reserveByteCount,
+            reserveByteCount: configuration.reserveByteCount, keepsLosses: configuration.keepsLosses,
             recycleByteCount: configuration.recycleByteCount,
             timeSource: timeSource, fileBudget: fileBudget)
         var lastRun = CheckpointFiles.LastRun(inventory: try readInventory(restoringPropertiesOf: directory))

@@ -16,6 +16,8 @@ public final class LogDirectory: @unchecked Sendable {
     public let logger: Logger
     /// `dmq.disk.reserve.bytes`: appends are refused while the volume has less room than this.
     public let reserveByteCount: Int64
+    /// See `LogStoreConfiguration.keepsLosses`.
+    let keepsLosses: Bool
     /// A pool of files of deleted segments. New segments reuse them instead of creating files.
     let recycledFiles: RecycledFiles
     /// Created by `init`, so threads only read it.
@@ -82,7 +84,7 @@ public final class LogDirectory: @unchecked Sendable {
     ///   - onFailure: called once, by the thread that met the failure.
     public init(
         path: String, fileSystem: any FileSystem, logger: Logger = .silent, reserveByteCount: Int64 = 0,
-        recycleByteCount: Int64 = 0, timeSource: (any TimeSource)? = nil,
+        keepsLosses: Bool = false, recycleByteCount: Int64 = 0, timeSource: (any TimeSource)? = nil,
         fileBudget: FileBudget = FileBudget(),
         onFailure: (@Sendable (LogDirectory, IOError) -> Void)? = nil
     ) {
@@ -91,6 +93,7 @@ public final class LogDirectory: @unchecked Sendable {
         device = fileSystem.device(at: path)
         self.logger = logger
         self.reserveByteCount = reserveByteCount
+        self.keepsLosses = keepsLosses
         self.onFailure = onFailure
         self.fileBudget = fileBudget
         scheduler = DiskScheduler(activity)

@@ -173,7 +173,8 @@ final class RecordRemoval: @unchecked Sendable {
     /// Runs `body` with the path of the folder, and the bytes that it may take.
     ///
     /// Without room the removal goes on, because appends must not be refused for the sake of a copy. But a
-    /// loss waits for room if the disk refuses appends anyway.
+    /// loss waits for room if the disk refuses appends anyway, or refuses the copy although it reports room,
+    /// as at a quota.
     private func setAside(byteCount: Int64 = 0, _ body: (String, Int64) throws(IOError) -> Void)
         throws(IOError)
     {
@@ -186,7 +187,7 @@ final class RecordRemoval: @unchecked Sendable {
             guard byteCount <= room else { throw IOError(.write, folder, .noSpace) }
             try body(folder, room)
         } catch {
-            guard error.meansNoRoom, !(reason.isLoss && isFull) else {
+            guard error.meansNoRoom, !(reason.isLoss && (isFull || byteCount <= room)) else {
                 withdrawEmptyFolder()
                 throw error
             }

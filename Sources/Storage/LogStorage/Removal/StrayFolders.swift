@@ -214,7 +214,9 @@ public final class StrayFolders: Sendable {
     private var ordinaryFolders: [StrayFolder] { known.filter { $0.reason != nil && !$0.isLoss } }
 
     /// The set-aside folders in the order in which they give way.
-    private var evictionOrder: [StrayFolder] { ordinaryFolders + known.filter(\.isLoss) }
+    private var evictionOrder: [StrayFolder] {
+        ordinaryFolders + (directory.keepsLosses ? [] : known.filter(\.isLoss))
+    }
 
     private static func byteCount(of folders: [StrayFolder]) -> Int64 {
         folders.reduce(0) { $0 + $1.byteCount }
