@@ -18,15 +18,19 @@ struct DetachedThreadTests {
         }
     }
 
-    @Test("a thread can be detached before, during and after its exit", arguments: [0, 20, 2000])
-    func anyTime(microseconds: UInt32) throws {
+    @Test("a thread can be detached before, during and after its exit")
+    func anyTime() throws {
         let endCount = Locked(0)
-        for _ in 0..<200 {
+        for round in 0..<400 {
             let thread = try JoinableThread(name: "detached") { endCount.withLock { $0 += 1 } }
-            if microseconds > 0 { usleep(microseconds) }
+            // Every other thread is detached when its body has ended, each a little later than the last.
+            if round % 2 == 1 {
+                while endCount.withLock({ $0 }) <= round { sched_yield() }
+                for _ in 0..<(round / 4) { sched_yield() }
+            }
             thread.detach()
         }
-        while endCount.withLock({ $0 }) < 200 { usleep(1000) }
+        #expect(endCount.withLock { $0 } == 400)
     }
 
     @Test("a thread can be detached by the release of its own body")
@@ -35,11 +39,11 @@ struct DetachedThreadTests {
         do {
             let owner = Owner(endCount)
             owner.thread = try JoinableThread(name: "detached") {
-                withExtendedLifetime(owner) { while !mayEnd.withLock({ $0 }) { usleep(1000) } }
+                withExtendedLifetime(owner) { while !mayEnd.withLock({ $0 }) { sched_yield() } }
             }
         }
         #expect(endCount.withLock { $0 } == 0)
         mayEnd.withLock { $0 = true }
-        while endCount.withLock({ $0 }) == 0 { usleep(1000) }
+        while endCount.withLock({ $0 }) == 0 { sched_yield() }
     }
 }
