@@ -126,13 +126,14 @@ def test_the_log_names_the_call_and_the_directory_of_a_blocked_write(system):
         log = broker.log
         dmq(system, f"topic create events --partitions 1 -b {broker.address}")
         producer = Producer({"bootstrap.servers": broker.address, "acks": 1})
-        # Small appends would stay in memory.
-        producer.produce("events", bytes(200_000))
+        # Smaller appends would stay in memory. The second one fits into the blocks allocated for the first,
+        # so the lane writes it itself.
+        producer.produce("events", bytes(20_000))
         assert producer.flush(PATIENCE_SECONDS) == 0
         with frozen(system, disk):
-            producer.produce("events", bytes(200_000))
+            producer.produce("events", bytes(20_000))
             line = wait_for("the verdict", lambda: re.search("lane is stalled.*", log.read_text()))[0]
-        assert re.search(r" lane=0 call=(pwrite\w+|fallocate) ", line), line
+        assert re.search(r" lane=0 call=pwrite\w+ ", line), line
         assert f" directory={link}/data path={folder}/data/events-0/" in line
         assert producer.flush(PATIENCE_SECONDS) == 0
         wait_for("the end", lambda: "lane runs again" in log.read_text())

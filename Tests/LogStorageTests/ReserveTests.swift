@@ -63,4 +63,53 @@ struct ReserveTests {
         }
         #expect(try node.fileSystem.space(at: "/one").available > Self.reserve / 2)
     }
+
+    /// Appends until one is refused or would have to wait, while no step can end.
+    private func burst(into log: PartitionLog, on node: LogManagerTests.Node) throws -> Offset {
+        let value = [UInt8](repeating: 1, count: 200_000)
+        for _ in 0..<100 where !log.directory.awaitsRoom {
+            _ = try? log.appendAsLeader(
+                TestBatches.batch(value: value), leaderEpoch: LeaderEpoch(0), durably: true)
+        }
+        defer { node.settle() }
+        return log.logEndOffset
+    }
+
+    private func logWithThreads(on node: LogManagerTests.Node) throws -> PartitionLog {
+        (node.manager.lane.queue as? SimulatedAppendQueue)?.threadUse = .exceptForWrites
+        let log = try node.manager.create(
+            TopicPartition(topic: "burst", partition: 0), settings: LogConfiguration())
+        try node.append(1, to: log)
+        return log
+    }
+
+    @Test("is kept by a burst that is faster than the disk's threads")
+    func queuedAllocations() throws {
+        let (node, _, _) = try node()
+        let log = try logWithThreads(on: node)
+        leave(Self.reserve + (4 << 20), node)
+        node.store.watchDirectories()
+        let endOffset = try burst(into: log, on: node)
+        #expect(log.syncedEndOffset == endOffset && endOffset > Offset(20))
+        #expect(try node.fileSystem.space(at: "/one").available > Self.reserve - (1 << 20))
+
+        // The claims have ended with their steps.
+        leave(Self.reserve + (2 << 20), node)
+        node.store.watchDirectories()
+        #expect(!node.store.lacksRoom)
+    }
+
+    @Test("a burst waits for deleted topics before it fills the disk", arguments: [Int64(0), 8 << 20])
+    func deletedTopics(reserve: Int64) throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        node.configuration.reserveByteCount = reserve
+        try node.restart()
+        let log = try logWithThreads(on: node)
+        leave(12 << 20, node)
+        node.store.watchDirectories()
+        log.directory.expectFreed(1 << 30)
+        let endOffset = try burst(into: log, on: node)
+        #expect(log.directory.awaitsRoom && log.directory.rejectedAppendCount == 0)
+        #expect(log.syncedEndOffset == endOffset && endOffset > Offset(20))
+    }
 }

@@ -197,6 +197,8 @@ struct LogAppender {
     private func allocate(for byteCount: Int, isCopy: Bool) throws(LogError) {
         let directory = log.directory
         guard log.configuration.preallocatesSegments, directory.supportsAllocation else { return }
+        directory.reviewClaims()
+        try directory.checkAcceptsAppends(usingReserve: log.configuration.usesReserve)
         // The remaining space is for coordinators, whose clients give up sooner than a follower.
         if isCopy, directory.awaitsRoom, InternalTopic(name: log.partition.topic) == nil {
             throw .noSpace(path: directory.path)

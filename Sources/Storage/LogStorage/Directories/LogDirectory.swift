@@ -51,8 +51,7 @@ public final class LogDirectory: @unchecked Sendable {
         var childCount = 0
         var syncedChildCount = 0
         var supportsAllocation = true
-        /// The volume's size and free space at the last `refreshSpace`.
-        var space: VolumeSpace?
+        var space = FreeSpace()
         var shortageHandlers: [@Sendable () -> Void] = []
         var watchHandlers: [@Sendable () -> Void] = []
     }
@@ -63,8 +62,6 @@ public final class LogDirectory: @unchecked Sendable {
     private let isTroubled = Atomic(false)
     /// How many of the process's `MappingFaults` this directory has looked at.
     private let seenFaultCount = Atomic(MappingFaults.count)
-    /// Bytes allocated for appends since free space was last measured.
-    private let allocatedSinceLook = Atomic<Int64>(0)
     private let rejectedAppends = Atomic<Int>(0)
     /// See `expectFreed`.
     private let expectedByteCount = Atomic<Int64>(0)
@@ -136,7 +133,7 @@ public final class LogDirectory: @unchecked Sendable {
 
     /// The volume's size and free space, measured about once a second by `watch`. Nil if no measurement has
     /// succeeded yet.
-    public var space: VolumeSpace? { state.withLock { $0.space } }
+    public var space: VolumeSpace? { state.withLock { $0.space.measured } }
 
     /// The free space above the reserve at the last measurement.
     var spareByteCount: Int64 { space?.available.subtractingSaturated(reserveByteCount) ?? .max }
@@ -171,7 +168,7 @@ public final class LogDirectory: @unchecked Sendable {
         state.withLock { state in
             let result = body(&state)
             isTroubled.store(state.failure != nil || state.room != .enough, ordering: .releasing)
-            let isLow = state.space.map { $0.available < leastRoom(on: $0) } ?? false
+            let isLow = state.space.forecast.map { $0.available < leastRoom(on: $0) } ?? false
             isRoomNeeded.store(state.failure == nil && (isLow || state.room != .enough), ordering: .relaxed)
             return result
         }
@@ -304,8 +301,26 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// Counts bytes preallocated for appends, so that `admitsAllocation` knows when to measure free space.
-    func noteAllocation(_ byteCount: Int64) { allocatedSinceLook.add(byteCount, ordering: .relaxed) }
+    /// Counts bytes allocated for appends, which the last measurement lacks.
+    func noteAllocation(_ byteCount: Int64) {
+        if byteCount > 0 { change { $0.space.noteAllocation(byteCount) } }
+    }
+
+    /// For `SpaceClaim`.
+    func changeClaims(by byteCount: Int64) { change { $0.space.changeClaims(by: byteCount) } }
+
+    /// Refuses appends from now on if the queued allocations reach the reserve. Without any, the next
+    /// allocation measures in time. Does not wait for the disk.
+    func reviewClaims() {
+        let space: VolumeSpace? = change { state in
+            guard state.room == .enough, state.space.claimedByteCount > 0, let space = state.space.forecast,
+                room(of: space, before: .enough) == .reserve
+            else { return nil }
+            state.room = .reserve
+            return space
+        }
+        if let space { announce(.reserve, space) }
+    }
 
     /// Whether free space is still above `dmq.disk.reserve.bytes`. May wait for the disk.
     ///
@@ -313,24 +328,27 @@ public final class LogDirectory: @unchecked Sendable {
     /// this measures it again whenever a quarter of the reserve's size has been allocated.
     func admitsAllocation(usingReserve usesReserve: Bool) -> Bool {
         let isDue =
-            reserveByteCount > 0 && allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 4
+            reserveByteCount > 0 && state.withLock { $0.space.unmeasuredByteCount } >= reserveByteCount / 4
         // Without a reserve, set-aside records and deleted topics must give way before an allocation fails.
         guard isDue || reserveByteCount == 0 && (expectsRoom || strays.hasFolders) else { return true }
         refreshSpace()
-        return state.withLock { $0.room == .enough || $0.room == .reserve && usesReserve }
+        return state.withLock { state in
+            guard state.room == .reserve, !usesReserve else { return state.room != .none }
+            // If only the claims have reached the reserve, this allocation is one of them.
+            return state.space.measured.map { room(of: $0, before: .enough) == .enough } ?? false
+        }
     }
 
     /// Measures the volume's free space. Appends are rejected below the reserve and accepted again above it.
     func refreshSpace() {
-        allocatedSinceLook.store(0, ordering: .relaxed)
-        guard failure == nil, let space = measureSpace() else { return }
+        let allocatedByteCount = state.withLock { $0.space.allocatedByteCount }
+        guard failure == nil, let measured = measureSpace() else { return }
         let wasShort = isShortOfSpace
-        let room: Room? = change { state in
-            state.space = space
+        let (room, space): (Room?, VolumeSpace) = change { state in
+            state.space.noteMeasured(measured, after: allocatedByteCount)
+            let space = state.space.forecast ?? measured
             let room = self.room(of: space, before: state.room)
-            if room == state.room { return nil }
-            state.room = room
-            return room
+            return (exchange(&state.room, with: room) == room ? nil : room, space)
         }
         if isShortOfSpace, !wasShort || room != nil {
             recycledFiles.removeAll()
@@ -338,6 +356,10 @@ public final class LogDirectory: @unchecked Sendable {
         }
         guard let room else { return }
         if room != .enough { recycledFiles.removeAll() }
+        announce(room, space)
+    }
+
+    private func announce(_ room: Room, _ space: VolumeSpace) {
         let message: StaticString =
             switch room {
             case .enough: "log directory has free space again"

@@ -142,9 +142,11 @@ final class LogWriter {
 
     /// Queues an allocation for `byteCount` more bytes.
     func allocate(for byteCount: Int, _ configuration: LogConfiguration) throws(LogError) {
+        let start = max(fill.allocatedByteCount, fill.contents.byteCount)
         let size = fill.planAllocation(
             for: byteCount, spareByteCount: disk.directory.spareByteCount, configuration)
-        try enqueue(AllocationStep(size, for: byteCount))
+        let claim = SpaceClaim(size.upperBound - start, in: disk.directory)
+        try enqueue(AllocationStep(size, for: byteCount, claim))
     }
 
     /// Has the file get the tail, now if the lane may write it.

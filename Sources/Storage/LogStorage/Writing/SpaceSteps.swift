@@ -13,10 +13,14 @@ final class AllocationStep: LogStep {
     let byteCount: Int
     private var target: (file: any File, directory: LogDirectory, usesReserve: Bool)?
     private var allocatedByteCount: Int64 = 0
+    private var claim: SpaceClaim?
 
     var kind: StepKind { .allocate }
 
-    init(_ size: ClosedRange<Int64>, for byteCount: Int) { (self.size, self.byteCount) = (size, byteCount) }
+    init(_ size: ClosedRange<Int64>, for byteCount: Int, _ claim: consuming SpaceClaim) {
+        (self.size, self.byteCount) = (size, byteCount)
+        self.claim = consume claim
+    }
 
     func begin(_ log: PartitionLog) -> Bool {
         let active = log.writer.active
@@ -29,6 +33,7 @@ final class AllocationStep: LogStep {
     }
 
     func perform() throws {
+        claim = nil
         guard let (file, directory, usesReserve) = target,
             directory.admitsAllocation(usingReserve: usesReserve)
         else { return }
@@ -52,6 +57,7 @@ final class AllocationStep: LogStep {
     }
 
     func finish(_ log: PartitionLog, failure: LogError?) {
+        claim = nil
         log.writer.noteAllocated(allocatedByteCount, wanted: size.upperBound)
     }
 }
