@@ -37,8 +37,8 @@ final class JournalModel: PartitionLogObserver {
     /// An unfinished truncation or deletion may have removed the records from this offset on.
     var cutOffset = Int64.max
     var isDeleted = false
-    /// What an unfinished truncation has removed from a log that a start has then taken for a new one. Such a
-    /// log is not synced before its first write, so these records may return until then.
+    /// What an unfinished truncation has removed from a log that has gone on: its step is owed, or a start
+    /// has taken the log for a new one. These records may return until the log's next write.
     private var formerRecords: [Int64: Record] = [:]
 
     init(_ partition: TopicPartition, laneIndex: Int, settings: LogConfiguration, topicID: TopicID) {
@@ -80,6 +80,11 @@ final class JournalModel: PartitionLogObserver {
         writtenOffset = log.writtenEndOffset.rawValue
         keptOffset = log.logStartOffset.rawValue
         cutOffset = .max
+    }
+
+    /// An append is about to take offsets of records that a refused truncation has left in the files.
+    func noteOwedTruncation() {
+        formerRecords.merge(records.filter { $0.key >= cutOffset }) { former, _ in former }
     }
 
     func removeRecords(from offset: Int64) {

@@ -56,6 +56,7 @@ extension JournalSimulation {
         let end = first + Int64(isLeader ? 1 : 1 + draw(3))
         let manner = (durably ? "" : " unsynced") + (defers ? " deferred" : "")
         note("append \(model.partition) \(first)..<\(end)\(manner)")
+        if log.writer.owesSteps { model.noteOwedTruncation() }
         var bytes: [UInt8] = []
         for offset in first..<end {
             nextNumber += 1
