@@ -160,6 +160,31 @@ final class LogCleanerTests {
         #expect(try records(in: batches(of: little)).count == 50)
     }
 
+    @Test("goes on at once when the indexes that a round needs are loaded")
+    func load() throws {
+        try addLog("cold", dirty: 50).abandon()
+        let opening = LogOpening(
+            partition: TopicPartition(topic: "cold", partition: 0), path: "/data/cold-0",
+            configuration: fixture.configuration, recoveryPoint: Offset(50))
+        let log = try PartitionLog.open(opening, in: fixture.directory, lane: fixture.lane)
+        log.advanceHighWatermark(to: log.logEndOffset)
+        try log.checkpoints.noteWritten(try log.checkpoints.prepare())
+        let (threads, worker, wakeCount) = (SimulatedFileThreads(), FileWorker(), Locked(0))
+        worker.submit = { threads.add($1, then: $2) }
+        log.fileWorkState.worker = worker
+        let cleaner = LogCleaner(
+            throttle: DiskThrottle(bytesPerSecond: nil, timeSource: fixture.clock) { _ in },
+            timeSource: fixture.clock, secret: { (5, 6) }, hasOutcome: { _ in wakeCount.withLock { $0 += 1 } }
+        )
+
+        cleaner.maintain([log], lane: 0)
+        try #require(log.fileWork.hasJobs && !log.compaction.isRunning)
+        threads.runAll()
+        #expect(wakeCount.withLock { $0 } == 1)
+        cleaner.maintain([log], lane: 0)
+        #expect(log.compaction.isRunning)
+    }
+
     @Test("an overdue log goes before a dirtier one")
     func overdue() throws {
         _ = try addLog("dirty", dirty: 50)

@@ -53,7 +53,8 @@ public final class LogCleaner: Sendable {
     ///   - secret: generates the random 128-bit key with which record keys are hashed, once per compaction
     ///     round.
     ///   - hasWork: called when a compaction step is queued. A worker thread must then call `runNext`.
-    ///   - hasOutcome: called when a step has finished. The given lane (thread) must then call `maintain`.
+    ///   - hasOutcome: called when a step or a load has finished. The given lane (thread) must then call
+    ///     `maintain` in a later turn.
     public init(
         configuration: CleanerConfiguration = CleanerConfiguration(), throttle: DiskThrottle,
         timeSource: any TimeSource, logger: Logger = .silent,
@@ -133,7 +134,7 @@ public final class LogCleaner: Sendable {
         }
         guard isFree else { return false }
         let hasRolled = rollOverdue(logs)
-        guard let round = planDirtiest(of: logs) else {
+        guard let round = planDirtiest(of: logs, lane: lane) else {
             let isLoading = logs.contains { $0.cleaning.loadCount > 0 }
             let isHeld = logs.contains(where: isHeldByCheckpoint)
             state.withLock { state in
@@ -187,7 +188,7 @@ public final class LogCleaner: Sendable {
 
     /// Plans a compaction round for the log that needs it most; nil if no log needs one. Logs that exceed
     /// `max.compaction.lag.ms` come first, then the log with the largest share of uncompacted bytes.
-    private func planDirtiest(of logs: [PartitionLog]) -> CleaningRound? {
+    private func planDirtiest(of logs: [PartitionLog], lane: Int) -> CleaningRound? {
         var best: (log: PartitionLog, cleanability: Cleanability)?
         for log in logs {
             do throws(LogError) {
@@ -205,13 +206,14 @@ public final class LogCleaner: Sendable {
         }
         guard let best else { return nil }
         do throws(LogError) {
-            return CleaningRound(
-                try best.log.compaction.plan(best.cleanability, access(to: best.log)),
-                configuration: configuration,
-                throttle: throttle,
-                secret: secret())
+            let plan = try best.log.compaction.plan(best.cleanability, access(to: best.log))
+            return CleaningRound(plan, configuration: configuration, throttle: throttle, secret: secret())
         } catch {
-            note(error, of: best.log)
+            // Each search plans only one log, so a pause after the load would limit the lane's rate.
+            note(error, of: best.log) { [self] in
+                state.withLock { $0.nextLook[lane] = 0 }
+                hasOutcome(lane)
+            }
             return nil
         }
     }
@@ -222,12 +224,12 @@ public final class LogCleaner: Sendable {
 
     /// Logs why compaction skips a log, or loads what the next search needs. Closed logs and offline
     /// directories are skipped silently.
-    private func note(_ error: LogError, of log: PartitionLog) {
+    private func note(_ error: LogError, of log: PartitionLog, whenLoaded: @escaping () -> Void = {}) {
         switch error {
         case .directoryOffline, .closed, .awaitsFileWork: return
         case .notInMemory(let read):
             log.cleaning.loadCount += 1
-            log.fileWork.load(read) {}
+            log.fileWork.load(read, then: whenLoaded)
         default:
             logger.log(
                 .warn, "log skipped by compaction",
