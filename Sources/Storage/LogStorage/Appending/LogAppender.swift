@@ -6,7 +6,11 @@ internal import SystemIO
 /// producers and leader epochs, and queues them in the `LogWriter`, which alone changes files. A refusal
 /// comes before the offsets.
 struct LogAppender {
-    let log: PartitionLog
+    private let log: PartitionLog
+    private let writer: LogWriter
+
+    @inline(__always)
+    init(log: PartitionLog) { (self.log, writer) = (log, log.writer) }
 
     @inline(__always)
     func appendAsLeader(
@@ -172,7 +176,7 @@ struct LogAppender {
         try log.checkDiskAnswers()
         try log.checkChangeable(isAppend: true)
         log.truncationState.dropPlan()
-        log.writer.disk.isAppending = true
+        writer.disk.isAppending = true
     }
 
     /// Queues the steps that the append needs before it: a roll, the opening of the segment, an allocation.
@@ -182,7 +186,6 @@ struct LogAppender {
     private func makeRoom(
         for byteCount: Int, lastOffset: Offset, timestamp: Timestamp, now: Timestamp, isCopy: Bool
     ) throws(LogError) {
-        let writer = log.writer
         if writer.fill.mustRoll(
             before: byteCount, lastOffset: lastOffset, timestamp: timestamp, now: now, log.configuration)
         {
@@ -203,14 +206,14 @@ struct LogAppender {
         if isCopy, directory.awaitsRoom, InternalTopic(name: log.partition.topic) == nil {
             throw .noSpace(path: directory.path)
         }
-        try log.writer.allocate(for: byteCount, log.configuration)
+        try writer.allocate(for: byteCount, log.configuration)
         try directory.checkAcceptsAppends(usingReserve: log.configuration.usesReserve)
     }
 
     /// Plans the place of a batch that has its offsets, and updates the producer state.
     @inline(__always)
     private func add(_ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer) {
-        let (writer, time) = (log.writer, log.lane.scanContext.appendTime(of: header))
+        let time = log.lane.scanContext.appendTime(of: header)
         writer.addBatch(header, indexInterval: log.configuration.indexIntervalByteCount)
         guard header.hasProducerID, header.attributes.isControl,
             let marker = TransactionMarker(
@@ -224,7 +227,7 @@ struct LogAppender {
     private func queue(
         _ batches: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool, mayDefer: Bool
     ) {
-        let (writer, durability) = (log.writer, log.writer.durability)
+        let durability = writer.durability
         if durably { durability.wantSync(through: endOffset, mayDelay: mayDelay) }
         writer.append(batches, endOffset: endOffset, mayStayInMemory: durably && mayDefer)
         if endOffset - durability.syncedEndOffset >= log.configuration.flushRecordCount { log.requestSync() }

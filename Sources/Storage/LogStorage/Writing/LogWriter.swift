@@ -228,12 +228,12 @@ final class LogWriter {
 
     /// Takes the result of the running step if it has ended, and goes on until a step is running again.
     private func advance(_ reach: Reach) {
-        guard !isAdvancing, let log else { return }
+        guard !isAdvancing else { return }
         isAdvancing = true
         var failure: (error: LogError, step: (any LogStep)?)?
         while failure == nil {
             if state == .running {
-                guard let (step, error) = executor.takeEndedStep() else { break }
+                guard let log, let (step, error) = executor.takeEndedStep() else { break }
                 handle(.stepEnded)
                 step.finish(log, failure: error)
                 failure = error.map { ($0, step) }
@@ -243,7 +243,7 @@ final class LogWriter {
             var step: (any LogStep)?
             do throws(LogError) {
                 guard try takeNext(reach, into: &step) else { break }
-                if let step { try begin(step, log) }
+                if let step { try begin(step) }
             } catch {
                 failure = (error, step)
             }
@@ -283,7 +283,8 @@ final class LogWriter {
         return true
     }
 
-    private func begin(_ step: any LogStep, _ log: PartitionLog) throws(LogError) {
+    private func begin(_ step: any LogStep) throws(LogError) {
+        guard let log else { invariantFailed("\(active.segment.filePath) is to \(step.kind) without a log") }
         guard try step.begin(log) else { return }
         handle(.stepBegan)
         executor.start(step, of: log, queuedByteCount: queue.byteCount + step.byteCount)

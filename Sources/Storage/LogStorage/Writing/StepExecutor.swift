@@ -71,7 +71,7 @@ final class StepExecutor: AppendCompletionHandler {
         guard run == nil, let queue else { invariantFailed("\(log.path) cannot begin to \(step.kind)") }
         runCount += 1
         let token = CompletionToken(rawValue: runCount)
-        let job = OnceJob(in: disk.directory, step.perform)
+        let job = OnceJob(in: disk.directory, step: step)
         run = Run(
             step: step, job: job, token: token, start: disk.now,
             waitingByteCount: disk.directory.waitingByteCount.load(ordering: .relaxed) + queuedByteCount)

@@ -32,12 +32,15 @@ public final class SerialWorkers<Key: Hashable & Sendable>: Sendable {
     ///   workers are finishing.
     public func submit(for key: Key, _ job: @escaping @Sendable () -> Void) -> Bool {
         state.withLock { state in
-            if state.isFinishing || state.queues[key]?.count ?? 0 >= queueLimit { return false }
-            if state.queues[key] == nil, (try? threads.submit { self.runJobs(of: key) }) != true {
-                return false
-            }
-            state.queues[key, default: Backlog()].append(job)
-            return true
+            if state.isFinishing { return false }
+            // Taken out and put back, because changing a value of a generic dictionary in place allocates.
+            let waiting = state.queues.removeValue(forKey: key)
+            if waiting == nil, (try? threads.submit { self.runJobs(of: key) }) != true { return false }
+            var queue = (consume waiting) ?? Backlog()
+            let isTaken = queue.count < queueLimit
+            if isTaken { queue.append(job) }
+            state.queues.updateValue(queue, forKey: key)
+            return isTaken
         }
     }
 
@@ -47,8 +50,10 @@ public final class SerialWorkers<Key: Hashable & Sendable>: Sendable {
 
     private func nextJob(of key: Key) -> (@Sendable () -> Void)? {
         state.withLock { state in
-            let job = state.queues[key]?.removeFirst()
-            if job == nil { state.queues[key] = nil }
+            guard var queue = state.queues.removeValue(forKey: key), let job = queue.removeFirst() else {
+                return nil
+            }
+            state.queues.updateValue(queue, forKey: key)
             return job
         }
     }
