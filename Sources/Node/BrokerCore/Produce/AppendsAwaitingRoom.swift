@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import LogStorage
 internal import RecordFormat
 internal import Transport
 
@@ -13,6 +14,8 @@ final class AppendsAwaitingRoom {
     private let core: LaneCore
     /// Bounded by the requests in flight.
     private var attempts: [TopicPartition: ArraySlice<Attempt>] = [:]
+    /// The partitions with attempts whose logs were asked to end the wait. Once is enough beside the timer.
+    private var watched: Set<TopicPartition> = []
     /// True from the first deleted topic until the node stops. Otherwise appends need not ask the directory.
     private(set) var mayWait = false
     private(set) var hasEnded = false
@@ -28,6 +31,15 @@ final class AppendsAwaitingRoom {
         attempts[partition, default: []].append(attempt)
     }
 
+    /// Repeats the attempts of a log's partition as soon as its file work has ended.
+    func watch(_ log: PartitionLog) {
+        let partition = log.partition
+        guard watched.insert(partition).inserted else { return }
+        log.whenSettled { [weak self] in
+            self?.core.lane.schedule(afterMilliseconds: 0) { [weak self] in self?.retry(partition) }
+        }
+    }
+
     func followMetadata() { if !core.metadata.topics.gracePeriods.isEmpty { mayWait = !hasEnded } }
 
     func end() {
@@ -41,10 +53,15 @@ final class AppendsAwaitingRoom {
 
     private func retry() {
         for partition in attempts.keys.sorted(by: { ($0.topic, $0.partition) < ($1.topic, $1.partition) }) {
-            // An answer may bring the connection's next request, which has to find the others still listed.
-            while let attempt = attempts[partition]?.first, attempt() { attempts[partition]?.removeFirst() }
-            attempts[partition] = attempts[partition].flatMap { $0.isEmpty ? nil : Array($0)[...] }
+            retry(partition)
         }
         if !attempts.isEmpty { scheduleRetry() }
+    }
+
+    private func retry(_ partition: TopicPartition) {
+        // An answer may bring the connection's next request, which has to find the others still listed.
+        while let attempt = attempts[partition]?.first, attempt() { attempts[partition]?.removeFirst() }
+        attempts[partition] = attempts[partition].flatMap { $0.isEmpty ? nil : Array($0)[...] }
+        if attempts[partition] == nil { watched.remove(partition) }
     }
 }

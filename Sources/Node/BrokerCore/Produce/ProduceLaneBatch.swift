@@ -286,7 +286,10 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             appended = try leader.append(
                 records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
         } catch {
-            if case .log(_, .awaitsFileWork) = error, !awaitingRoom.hasEnded { return false }
+            if case .log(_, .awaitsFileWork) = error, !awaitingRoom.hasEnded {
+                awaitingRoom.watch(leader.log)
+                return false
+            }
             guard case .log(_, .noSpace) = error, mustWait else { throw error }
             return false
         }
