@@ -39,5 +39,7 @@ def test_acknowledged_appends_survive_sigkill_and_dump_log_verifies_the_files(sy
         finished = system.run(*command, "--total-bytes", "64KiB")
         assert finished.status == 0
         assert int(re.search(r"^holds \d+ up to (\d+)", finished.output, re.MULTILINE)[1]) >= end
-        assert system.run(system.dmq.with_name("dmq-dump-log"), "--verify", folder).status == 0
+        # A kill can tear the last write, which is then kept in a stray folder.
+        files = [path for path in folder.glob("[!.]*") if not path.name.endswith("-stray")]
+        assert system.run(system.dmq.with_name("dmq-dump-log"), "--verify", *files).status == 0
         end = acknowledged(finished.output)

@@ -176,7 +176,9 @@ def test_what_an_unregistered_broker_leaves_behind_is_named_and_can_be_drained(s
     cluster.dmq("cluster", "remove-controller", "3")
     health = wait_for("health", lambda: (text := cluster.health()) and "no voter may fail" in text and text)
     assert "advice: two voters tolerate no failure" in health
-    assert "Two voters" in cluster.http(1, "/api/v1/overview")[1]["advice"][0]["message"]
+    # For two fetch time-outs after its stop, node 3 still counts as running, which has advice of its own.
+    overview = "/api/v1/overview"
+    wait_for("the advice", lambda: "Two voters" in cluster.http(1, overview)[1]["advice"][0]["message"])
 
 
 @pytest.mark.seconds(20)
