@@ -185,7 +185,9 @@ final class RemoteReads {
             return try download(storage)
         } then: { [self] result in
             table.withLock { $0.finish(key, result, now: now) }
-            storage.failures.note("read of \(source.partition)", result, now: core.monotonicTime)
+            // Only chunks need room on a disk, so an index that arrives does not show that reads work again.
+            let operation = (key.isChunk ? "read of " : "read of an index of ") + "\(source.partition)"
+            storage.failures.note(operation, result, now: core.monotonicTime)
             wakeAllLanes()
         }
         return .loading

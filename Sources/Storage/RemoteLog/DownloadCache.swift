@@ -9,6 +9,9 @@ public struct DownloadKey: Hashable, Sendable {
         self.segment = segment
         self.chunk = chunk
     }
+
+    /// False for the key of the segment's index.
+    public var isChunk: Bool { chunk >= 0 }
 }
 
 /// Decides which downloads begin and which results are kept. A download has its room before it begins, so
