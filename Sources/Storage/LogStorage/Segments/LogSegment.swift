@@ -113,6 +113,15 @@ final class LogSegment {
         return knownLargestTimestamp
     }
 
+    /// Throws where `newestMilliseconds` would have to rebuild the indexes.
+    func checkNeedsNoRebuild() throws(LogError) {
+        guard isSealed, byteCount > 0, knownLargestTimestamp == nil, files.indexes == nil,
+            health.faults.isEmpty || health.digests != nil, let defect = try openIndexesUnlessDamaged()
+        else { return }
+        let position = health.faults.first?.positions.lowerBound ?? 0
+        throw .corrupt(path: filePath, position: position, reason: "its indexes are not rebuilt: \(defect)")
+    }
+
     /// The time from which retention counts.
     func newestMilliseconds() throws -> Int64 {
         // The newest record may be among the damaged ones.
