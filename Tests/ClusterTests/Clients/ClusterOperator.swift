@@ -76,6 +76,30 @@ final class ClusterOperator: SimulatedClient {
         }
     }
 
+    /// Follows the runbook for partitions whose last leader has lost its disk. The controller leaves that
+    /// election to an operator, and the checker still demands every committed record.
+    func electWithoutLostDisks() {
+        let stuck = simulation.checkedPartitions.filter { partition in
+            let topics = simulation.metadata.topics
+            guard let id = topics[partition.topic]?.id, let image = topics[id, partition.partition] else {
+                return false
+            }
+            return image.leader == PartitionImage.noLeader && image.electableReplicas.isEmpty
+                && image.replicas.contains { image.directory(of: $0) == .lost }
+        }
+        if stuck.isEmpty { return }
+        process.run { [self] in
+            simulation.trace.note("\(stuck) get leaders without the lost disk")
+            let request = ElectLeadersRequest(
+                electionType: 1,
+                topicPartitions: stuck.byTopic.map { .init(topic: $0.0, partitions: $0.1) },
+                timeoutMilliseconds: 500)
+            ask(request, 1...2, of: anyNode) { [self] _ in
+                later(500...600) { [self] in electWithoutLostDisks() }
+            }
+        }
+    }
+
     /// Gives a partition other replicas, or the same in another order.
     func moveReplica() {
         process.run { [self] in

@@ -98,8 +98,12 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         process.laneRule.allowsWrites = !hasSeveralDisks
         // The quorum cannot go on without its disk anyway.
         process.laneRule.isExempt = { [unowned self] path in
-            path.contains("/\(InternalTopic.clusterMetadata.name)-")
-                || lanes.first.core.logs[MetadataLog.partition]?.writer.state == .running
+            if path.contains("/\(InternalTopic.clusterMetadata.name)-") { return true }
+            guard let log = lanes.first.core.logs[MetadataLog.partition] else { return false }
+            // After a snapshot, the quorum waits for the checkpoint of its log's new start.
+            let isTrimming = log.logStartOffset > log.checkpointed.logStartOffset && log.segmentCount > 1
+            return log.writer.state == .running
+                || isTrimming && [path, LogLayout.parent(of: path)].contains(log.directory.path)
         }
         process.isServing = { [unowned self] in isServing }
         listen(logger)

@@ -136,6 +136,9 @@ extension FaultPlanner {
             server.replaceDisk(&simulation.random)
             simulation.checker.noteWiped(server.id)
             simulation.noteQuorumChange()
+            simulation.schedule(after: 8000 * Self.millisecond) {
+                simulation.clusterOperator?.electWithoutLostDisks()
+            }
         }
     }
 }

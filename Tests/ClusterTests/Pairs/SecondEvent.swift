@@ -155,6 +155,8 @@ extension PairRun {
     }
 
     private func fillDisk() throws {
+        // Set-aside records give way if that restores the reserve. With this one they must stay.
+        if pair.second == .fullDisk { simulation.settingChanges["dmq.disk.reserve.bytes"] = "1048576" }
         try strike(thenStarting: [1])
         if pair.second == .retentionOnFullDisk { try expireOldRecords() }
         let server = simulation.machine(1)
