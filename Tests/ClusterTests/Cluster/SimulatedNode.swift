@@ -97,19 +97,22 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         server.disk.laneRule = process.laneRule
         process.laneRule.allowsWrites = !hasSeveralDisks
         // The quorum cannot go on without its disk anyway.
-        process.laneRule.isExempt = { [unowned self] path in
-            if path.contains("/\(InternalTopic.clusterMetadata.name)-") { return true }
-            guard let log = lanes.first.core.logs[MetadataLog.partition] else { return false }
-            // After a snapshot, the quorum waits for the checkpoint of its log's new start.
-            let isTrimming = log.logStartOffset > log.checkpointed.logStartOffset && log.segmentCount > 1
-            return log.writer.state == .running
-                || isTrimming && [path, LogLayout.parent(of: path)].contains(log.directory.path)
-        }
+        process.laneRule.isExempt = { [unowned self] in isQuorumWork(on: $0) }
         process.isServing = { [unowned self] in isServing }
         listen(logger)
         process.nextCompletion = { queues.compactMap(\.nextCompletionNanoseconds).min() }
         process.hasLostPower = { [disk = server.disk] in disk.hasLostPower }
         process.turnEnded = { [unowned self] in simulation.look(at: self) }
+    }
+
+    /// Whether a call is one for which the quorum may make its lane wait.
+    private func isQuorumWork(on path: String) -> Bool {
+        if path.contains("/\(InternalTopic.clusterMetadata.name)-") { return true }
+        guard let log = lanes.first.core.logs[MetadataLog.partition] else { return false }
+        // After a snapshot, the quorum waits for the checkpoint of its log's new start.
+        let isTrimming = log.logStartOffset > log.checkpointed.logStartOffset && log.segmentCount > 1
+        return log.writer.state == .running
+            || isTrimming && [path, LogLayout.parent(of: path)].contains(log.directory.path)
     }
 
     /// Its reads are events of the simulation.
