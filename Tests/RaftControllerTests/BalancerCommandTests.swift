@@ -129,6 +129,16 @@ struct BalancerCommandTests {
         #expect(cluster.image.topics["a"]?.partitions.map(\.placement.isByHand) == [false, false, true])
     }
 
+    @Test("partitions that are added during a move get as many replicas as the moving one will have")
+    func growthDuringMove() throws {
+        var cluster = try Cluster()
+        try cluster.reassignByHand([4, 5, 3])
+        _ = try cluster.image.run(CreatePartitions(topics: [.init(name: "a", partitionCount: 2)]))
+        _ = try cluster.image.run(
+            CreatePartitions(topics: [.init(name: "a", partitionCount: 3, assignments: [[1, 2, 3]])]))
+        #expect(cluster.image.topics["a"]?.partitions.map(\.replicas.count) == [5, 3, 3])
+    }
+
     @Test("cancel restores the replicas in their order, unless a new one is in sync")
     func cancel() throws {
         var cluster = try Cluster()

@@ -83,6 +83,8 @@ public struct PartitionImage: Equatable, Sendable {
 
     /// The replicas that an ongoing reassignment removes (KIP-455).
     public var removingReplicas: [Int32] { rare?.removingReplicas ?? [] }
+    /// The number of replicas that the partition has once its reassignment has ended.
+    public var replicationFactor: Int { max(replicas.count - removingReplicas.count, 1) }
     /// Replicas that a reassignment adds (KIP-455).
     public var addingReplicas: [Int32] { rare?.addingReplicas ?? [] }
     /// The eligible leader replicas (ELR, KIP-966): replicas that have left the ISR but still have all

@@ -149,7 +149,7 @@ final class BucketDescriber {
             }
             return ClusterDescription.Topic(
                 name: topic.name, id: topic.id, partitionCount: Int32(topic.partitions.count),
-                replicationFactor: Int16(clamping: first.replicas.count - first.removingReplicas.count),
+                replicationFactor: Int16(clamping: first.replicationFactor),
                 settings: settings, folder: folder)
         }
     }

@@ -175,8 +175,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
                     "broker \(replica) cannot get a replica: \(CommandPolicy.noCopiesReason)")
             }
         }
-        let target = Reassignment(of: partition)
-        let count = target.replicas.count - target.removing.count
+        let count = partition.replicationFactor
         if !allowsFactorChange, replicas.count != count {
             throw CommandRefusal(
                 .invalidReplicationFactor,

@@ -117,7 +117,7 @@ public struct CreatePartitions: MutatingCommand {
         }
         let added = growth.partitionCount - present
         try context.checkCount(recordCount + Int(added))
-        let factor = topic.partitions.first?.replicas.count ?? 1
+        let factor = topic.partitions.first?.replicationFactor ?? 1
         let replicas: [[Int32]]
         if let assignments = growth.assignments {
             guard assignments.count == Int(added) else {

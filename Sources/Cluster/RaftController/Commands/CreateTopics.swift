@@ -138,7 +138,7 @@ public struct CreateTopics: MutatingCommand {
         guard let mark, let topic = image.topics[name], topic.id.rawValue.low == mark else { return nil }
         return CreatedTopic(
             id: topic.id, partitionCount: Int32(topic.partitions.count),
-            replicationFactor: Int16(clamping: topic.partitions.first?.replicas.count ?? 0),
+            replicationFactor: Int16(clamping: topic.partitions.first?.replicationFactor ?? 0),
             configuration: image.configurations[.topic(name)])
     }
 

@@ -43,7 +43,7 @@ public struct GrowReplicas: ControllerCommand {
         ) { topic in
             if let factor = internalFactors[topic.name] { return factor }
             guard let brokersBefore, let first = topic.partitions.first, !first.placement.keepsCount,
-                first.replicas.count >= brokersBefore
+                first.replicationFactor >= brokersBefore
             else { return nil }
             return min(usual, brokersBefore + 1)
         }

@@ -67,7 +67,7 @@ package final class LaneAssignments {
             replicas.append(
                 LanePlanner.Replica(
                     number: number, isLeader: image.replicas.first == nodeID,
-                    replicationFactor: image.replicas.count - image.removingReplicas.count))
+                    replicationFactor: image.replicationFactor))
         }
         return planner.assign(replicas, of: topic.name)
     }

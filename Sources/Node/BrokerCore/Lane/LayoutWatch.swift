@@ -37,7 +37,7 @@ package final class LayoutWatch: NodeWatch {
         let setting = TopicSettings.minimumInSyncReplicas
         let usual = TopicSettingValues(broker: broker.core.settings, own: [:], replicationFactor: 2)[setting]
         let topics = image.topics.all.filter { topic in
-            guard let count = topic.partitions.first?.replicas.count, count > 1,
+            guard let count = topic.partitions.first?.replicationFactor, count > 1,
                 count <= usual || image.configurations[.topic(topic.name)][setting.name] != nil
             else { return false }
             return count <= image.settings(of: topic, broker: broker.core.settings)[setting]
