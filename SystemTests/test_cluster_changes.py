@@ -5,6 +5,7 @@ import json
 import re
 import signal
 import struct
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -244,3 +245,17 @@ def test_a_partition_that_is_moving_gets_its_new_number_of_replicas(system, coun
     cluster.catch_up()
     assert len(cluster.partitions("events")[0]["replicas"]) == count
     assert len(cluster.dmq("consume", "events", "-e").splitlines()) == 5000
+
+
+def test_a_deletion_that_its_client_has_given_up_is_not_forwarded_later(system):
+    cluster = Cluster(system, voters=1)
+    cluster.start(2)
+    cluster.dmq("topic", "create", "events", "--partitions", 1)
+    cluster.stop(1, kills=True)
+    words = ("topic", "delete", "events", "-b", cluster.addresses[2], "--timeout", "1s")
+    assert "did not answer DeleteTopics" in system.run(system.dmq, *words).output
+    cluster.start(1)
+    # Broker 2 forwards this one after its next attempt at the deletion would have been due.
+    cluster.catch_up()
+    time.sleep(0.5)
+    assert "events" in cluster.dmq("topic", "list")

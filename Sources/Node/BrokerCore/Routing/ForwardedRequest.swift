@@ -74,7 +74,19 @@ final class ForwardedRequest: @unchecked Sendable {
     private func retry(_ host: ControllerHost) {
         let lane = host.core.lane
         if lane.now >= deadline { return giveUp() }
-        lane.schedule(afterMilliseconds: backoff.next()) { [self] in attempt(host) }
+        lane.schedule(afterMilliseconds: backoff.next()) { [self] in
+            context.core.lane.perform { [self] in attemptIfAwaited() }
+        }
+    }
+
+    /// A client that has given up may have undone its request since, as by bringing a deleted topic back. On
+    /// the client's lane.
+    private func attemptIfAwaited() {
+        if context.connection.isClosed { return }
+        context.broker.controller.perform { [self] host in
+            guard let host else { return giveUp() }
+            attempt(host)
+        }
     }
 
     /// The client has chosen its version under another controller. As with Kafka's brokers, it learns the
@@ -85,5 +97,8 @@ final class ForwardedRequest: @unchecked Sendable {
         }
     }
 
-    private func giveUp() { context.core.lane.perform(serveHere) }
+    /// This node may have become the active controller, so the client must still wait for the answer.
+    private func giveUp() {
+        context.core.lane.perform { [self] in if !context.connection.isClosed { serveHere() } }
+    }
 }
