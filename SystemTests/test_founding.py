@@ -463,5 +463,18 @@ def test_two_nodes_that_were_both_recovered_are_two_clusters(system, lists_voter
     assert site.dmq("consume", "events", "--exit").split() == ["xxx"]
 
 
+@pytest.mark.seconds(15)
+def test_a_broker_that_has_joined_the_second_recovery_is_named_with_it(system):
+    site = Site(system)
+    site.stop(*NODES, kills=True)
+    for node in (1, 2):
+        offline(site, node, "recover-quorum")
+    site.start(2)
+    site.launch(4, {"controller.quorum.bootstrap.servers": site.addresses[2]})
+    wait_for("node 4", lambda: site.is_ready(4))
+    site.start(1, waits=False)
+    site.await_health(1, "two clusters, as after recover-quorum on two nodes.*stop nodes 2, 4, move")
+
+
 def quorum(site):
     return site.dmq("cluster", "quorum", "--json").replace(" ", "")

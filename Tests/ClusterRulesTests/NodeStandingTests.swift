@@ -32,6 +32,20 @@ struct NodeStandingTests {
         #expect([0, 7].map { earlierRelease.outranks(node(2, .at(9), topics: $0)) } == [true, false])
     }
 
+    @Test("the brokers that follow the other cluster's leader are given up with it")
+    func followers() throws {
+        let sent = [(1, [1, 2, 5]), (3, [3, 4, 5])].map { (leader: Int32, followers: [Int32]) in
+            var standing = node(leader, .at(5), topics: 1)
+            standing.quorum = .init(leaderID: leader, voters: [leader])
+            standing.followers = followers
+            return standing
+        }
+        let received = sent.compactMap { NodeStanding(numbers: $0.numbers, clusterID: $0.clusterID) }
+        let finding = try #require(Finding.ofTwoClusters(received))
+        #expect(
+            received == sent && finding.nodes == [3, 4] && finding.text.contains("one is on nodes 1, 2 ("))
+    }
+
     @Test("a standing is read as it was sent, and a malformed one is ignored")
     func numbers() {
         var sent = node(1, .notAfter(5), topics: nil)

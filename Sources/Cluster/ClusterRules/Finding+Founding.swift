@@ -20,27 +20,36 @@ extension Finding {
             return nil
         }
         let (kept, others) = (known.filter { !best.isRival(of: $0) }, known.filter(best.isRival))
+        // A broker that stays behind would bring records with the same leader epochs into the other cluster.
+        func members(_ group: [NodeStanding], besides rivals: [NodeStanding]) -> [Int32] {
+            let followers = Set(group.flatMap(\.followers)).subtracting(
+                rivals.flatMap { $0.followers + [$0.nodeID] })
+            return followers.union(group.map(\.nodeID)).sorted()
+        }
+        let (keptIDs, otherIDs) = (members(kept, besides: others), members(others, besides: kept))
+        let (keptNodes, otherNodes) = (idList("node", keptIDs), idList("node", otherIDs))
         func describe(_ group: [NodeStanding]) -> String {
             let topics = group.compactMap(\.topicCount).max().map { $0 == 1 ? ", 1 topic" : ", \($0) topics" }
-            return "\(nodeList(group)) (ID \(group[0].clusterID)\(topics ?? ""))"
+            return "(ID \(group[0].clusterID)\(topics ?? ""))"
         }
-        let move = "move the log directories of \(nodeList(others)) aside"
+        let move = "move the log directories of \(otherNodes) aside"
         let first =
             others.contains(where: best.hasOtherOrigin)
             ? ": the one with the data is" : ", as after recover-quorum on two nodes: one is"
         var finding = Finding(
             .twoClusters, .broken, .quorum,
-            "the nodes are two clusters\(first) on \(describe(kept)), and another one on \(describe(others))",
+            "the nodes are two clusters\(first) on \(keptNodes) \(describe(kept)), "
+                + "and another one on \(otherNodes) \(describe(others))",
             remedy: kept.contains { !$0.lostVoters.isEmpty }
                 ? "stop all nodes, \(move), \(recovery(from: kept))"
-                : "stop \(nodeList(others)), \(move), and start again with settings that name all voters, "
+                : "stop \(otherNodes), \(move), and start again with settings that name all voters, "
                     + "while node \(best.nodeID) runs",
-            nodes: others.map(\.nodeID))
+            nodes: otherIDs)
         if others.contains(where: { $0.topicCount != 0 }) {
             finding.details = [
                 "the other cluster may have records too; clusters cannot be merged, so save the "
                     + "records of the one that you give up with dmq backup",
-                "to keep the other cluster instead, stop \(nodeList(kept)) and move those directories aside",
+                "to keep the other cluster instead, stop \(keptNodes) and move those directories aside",
             ]
         }
         return finding

@@ -7,7 +7,8 @@
 //   4   the number of lost voters, L
 //   5   the number of fixed voters, F
 //   6   L node IDs, then F node IDs
-//   ... since 0.7.0, with a leader: its ID, the number of voters V, and V node IDs
+//   ... since 0.7.0, with a leader: its ID, the number of voters V, and V node IDs; then the number of
+//       followers, and their IDs
 //
 // Further numbers are ignored.
 
@@ -32,6 +33,9 @@ public struct NodeStanding: Equatable, Sendable {
 
     /// The quorum that the node is in contact with; nil without a leader, and from earlier releases.
     public var quorum: WorkingQuorum?
+
+    /// The nodes that fetch the metadata from this one. Brokers that are no voters speak only through them.
+    public var followers: [Int32] = []
 
     /// A leader and its voters.
     public struct WorkingQuorum: Equatable, Sendable {
@@ -80,13 +84,16 @@ public struct NodeStanding: Equatable, Sendable {
         let flags: Int64 = (hasData ? 1 : 0) | (hasLeader ? 2 : 0) | (hasNewDisk ? 4 : 0)
         let counts: [Int64] = [topicCount ?? -1, lostVoters.count, fixedVoters.count].map { Int64($0) }
         let ids: [Int64] = (lostVoters + fixedVoters).map { Int64($0) }
-        let working: [Int32] = quorum.map { [$0.leaderID, Int32($0.voters.count)] + $0.voters } ?? []
+        var working: [Int32] = quorum.map { [$0.leaderID, Int32($0.voters.count)] + $0.voters } ?? []
+        let named = followers.prefix(Self.maximumFollowerCount)
+        if quorum != nil, !named.isEmpty { working += [Int32(named.count)] + named }
         let first: [Int64] = [Int64(nodeID), flags, origin?.number ?? 0]
         return first + counts + ids + working.map { Int64($0) }
     }
 
     /// Far more voters than any quorum has, and bytes than any cluster ID. Receivers keep what they are told.
     private static let maximumCount = 255
+    private static let maximumFollowerCount = 1000
 
     /// Nil if the message lacks a part, or is malformed.
     public init?(numbers: [Int64]?, clusterID: String?) {
@@ -105,9 +112,16 @@ public struct NodeStanding: Equatable, Sendable {
         topicCount = numbers[3] < 0 ? nil : Int(numbers[3])
         lostVoters = Array(ids.prefix(lost))
         fixedVoters = Array(ids.suffix(fixed))
-        let rest = numbers[(6 + ids.count)...].prefix(2 + Self.maximumCount).map { Int32(clamping: $0) }
-        if rest.count >= 2, rest[1] > 0, rest.count - 2 >= rest[1] {
-            quorum = WorkingQuorum(leaderID: rest[0], voters: Array(rest[2..<2 + Int(rest[1])]))
+        var rest = numbers[(6 + ids.count)...]
+        func takeList(upTo limit: Int) -> [Int32] {
+            guard let count = rest.popFirst(), count > 0, count <= min(limit, rest.count) else { return [] }
+            defer { rest = rest.dropFirst(Int(count)) }
+            return rest.prefix(Int(count)).map { Int32(clamping: $0) }
         }
+        guard let leader = rest.popFirst() else { return }
+        let voters = takeList(upTo: Self.maximumCount)
+        if voters.isEmpty { return }
+        quorum = WorkingQuorum(leaderID: Int32(clamping: leader), voters: voters)
+        followers = takeList(upTo: Self.maximumFollowerCount)
     }
 }

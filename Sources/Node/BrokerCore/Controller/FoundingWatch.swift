@@ -166,6 +166,7 @@ final class FoundingWatch {
         let (others, voters) = (others, controller.voterIDs)
         if own.hasLeader, let leader = controller.leaderID, voters.contains(leader) {
             own.quorum = NodeStanding.WorkingQuorum(leaderID: leader, voters: voters)
+            own.followers = controller.nodesHeard(within: .milliseconds(Self.troubleMilliseconds)).sorted()
         }
         // The stored high watermark may be old, and only a leader has the later records replayed.
         if own.hasLeader ? controller.hasReplayedLog : controller.committedOffset >= controller.endOffset {
