@@ -166,6 +166,17 @@ struct ChangedFilesTests {
         }
     }
 
+    @Test("a segment that Kafka has compacted may end early, also if its index has to be rebuilt")
+    func earlyEndWithoutIndex() throws {
+        let node = try ReplicaFixture(count: 35, isOnlyCopy: true, isCompacted: true)
+        node.stop()
+        let stem = String(node.segment(10).dropLast(3))
+        for path in ["/one/.dmq_inventory", stem + "index", stem + "timeindex"] { try node.remove(path) }
+        try node.put(node.files(node.segment(10)).mapValues { Array($0.prefix(4 * size)) })
+        try node.start()
+        #expect(try node.log.repairs.damagedParts.isEmpty && node.served == Array(0..<14) + Array(20..<35))
+    }
+
     @Test("without its inventory, the only copy of a log starts at its first segment")
     func removedInventory() throws {
         let node = try ReplicaFixture(count: 25, isOnlyCopy: true)

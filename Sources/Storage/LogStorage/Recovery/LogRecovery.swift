@@ -265,8 +265,11 @@ struct LogRecovery {
                 if header.baseOffset >= recordedEpochsEnd { epochs.note(header) }
             case .end(let end, let reason):
                 log.logEndOffset = max(log.logEndOffset, nextOffset)
+                // A segment that the audit would trust with its indexes is no worse without them.
+                let mayEndEarly = segment.health.mayEndEarly && next ?? Offset(.max) <= recoveryPoint
                 let facts = facts(
-                    end, next: next, recoveryPoint, hasGaps: hasGaps && !audit.reachesNext(segment))
+                    end, next: next, recoveryPoint,
+                    hasGaps: mayEndEarly || hasGaps && !audit.reachesNext(segment))
                 if let found = try skipDamage(in: segment, file, facts, reason, scanner.position, next: next)
                 {
                     nextOffset = found.offset
@@ -344,10 +347,11 @@ struct LogRecovery {
         guard let action = TailRecovery.action(for: facts) else {
             invariantFailed("no row of the table for \(facts)")
         }
+        // The scan overrules the audit's guess, or the next check would excuse what is reported here.
+        segment.health.mayEndEarly = facts.reach == .compacted
         var file = file
         switch action {
         case .accept:
-            segment.health.mayEndEarly = facts.reach == .compacted
             guard position < fileByteCount else { break }
             try RecordRemoval(facts.end == .zeros ? .neverAcknowledged : .leftover, from: place)
                 .cut(file, of: segment.baseOffset, at: position)
