@@ -376,18 +376,20 @@ struct NetworkBackendTests {
         let channel = try Channel(server, in: backend)
         let bytes: ContiguousArray = [BufferSlice(IOBuffer(byteCount: 1 << 20))]
         let room = IOBuffer(byteCount: 1 << 20)
-        for round in 1...3 {
-            var sent = 0
-            while case .moved(let count) = try #require(channel.socket)
-                .sendNow(bytes, skip: 0, moreFollows: false)
-            {
-                sent += count
+        for _ in 1...3 {
+            var (sent, told) = (0, -1)
+            // The kernel may make room by itself, and a ring may still have an event from before the send.
+            for _ in 0..<10 where told != channel.writableCount {
+                told = channel.writableCount
+                while case .moved(let size) = server.sendNow(bytes, skip: 0, moreFollows: false) {
+                    sent += size
+                }
+                try backend.awaitWritable(#require(channel.id))
+                settle(backend)
             }
-            try backend.awaitWritable(#require(channel.id))
-            settle(backend)
-            #expect(channel.writableCount == round - 1)
+            #expect(channel.writableCount == told)
             while sent > 0 { sent -= try client.receive(into: room, 0..<room.byteCount) }
-            try poll(backend) { channel.writableCount == round }
+            try poll(backend) { channel.writableCount == told + 1 }
         }
     }
 

@@ -90,7 +90,8 @@ public protocol NetworkBackend: AnyObject {
     func awaitReadable(_ channel: ChannelID, isMoreNeeded: Bool)
 
     /// Asks to be told once when the kernel takes bytes again. To be asked after a send that would have
-    /// blocked, or after a connect was begun.
+    /// blocked, or after a connect was begun. A ring may tell of room that this send has used up: the caller
+    /// then sends in vain, and asks again.
     func awaitWritable(_ channel: ChannelID)
 
     /// Delivers what has happened; when nothing has, waits for it up to `waitNanoseconds` (nil: without
