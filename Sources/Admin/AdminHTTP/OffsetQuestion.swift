@@ -105,7 +105,10 @@ enum OffsetQuestion {
     static func askReplicas(_ asked: [Int32: [TopicPartition]], _ call: Call)
         -> [Int32: [TopicPartition: RemovalPreview]]
     {
-        let requests: [Int32: ListOffsetsRequest] = asked.mapValues { removalRequest($0) }
+        let requests: [Int32: ListOffsetsRequest] = asked.mapValues {
+            request(
+                $0, latest, replicaID: FollowerReport.replicaID, fields: [RemovalQuestionField.make(.max)])
+        }
         var answers = (try? call.askOthers(version: 7, { requests[$0] }))?.answers ?? []
         if let id = try? call.node().nodeID, let own = requests[id],
             let response = try? call.ask(own, version: 7)
@@ -124,24 +127,12 @@ enum OffsetQuestion {
         return found
     }
 
-    private static func removalRequest(_ partitions: [TopicPartition]) -> ListOffsetsRequest {
-        var question = request(partitions, latest, replicaID: FollowerReport.replicaID)
-        for topic in question.topics.indices {
-            for index in question.topics[topic].partitions.indices {
-                question.topics[topic].partitions[index].unknownTaggedFields = [
-                    RemovalQuestionField.make(.max)
-                ]
-            }
-        }
-        return question
-    }
-
     private static let consumerID: Int32 = -1
     private static let uncommitted: Int8 = 0
 
     private static func request(
         _ partitions: [TopicPartition], _ timestamp: Int64, replicaID: Int32,
-        isolationLevel: Int8 = RecordEndpoints.committed
+        isolationLevel: Int8 = RecordEndpoints.committed, fields: [UnknownTaggedField] = []
     ) -> ListOffsetsRequest {
         let topics = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         return ListOffsetsRequest(
@@ -150,8 +141,10 @@ enum OffsetQuestion {
                 ListOffsetsRequest.ListOffsetsTopic(
                     name: topic,
                     partitions: partitions.map {
-                        ListOffsetsRequest.ListOffsetsPartition(
+                        var asked = ListOffsetsRequest.ListOffsetsPartition(
                             partitionIndex: $0.partition, timestamp: timestamp)
+                        asked.unknownTaggedFields = fields
+                        return asked
                     })
             })
     }

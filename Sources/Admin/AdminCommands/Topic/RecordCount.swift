@@ -57,10 +57,13 @@ struct RecordCount {
         -> [TopicPartition: Int64]
     {
         var most: [TopicPartition: Int64] = [:]
-        for broker in (try? await admin.describeCluster().brokers) ?? [] {
+        let brokers = (try? await admin.describeCluster().brokers.map(\.id)) ?? []
+        let answers = await admin.askEach(brokers) { (admin, broker) throws(ClientError) in
+            try await SetAsideFolder.all(of: broker, admin)
+        }
+        for case (_, .success(let folders)) in answers {
             var own: [TopicPartition: Int64] = [:]
-            for folder in (try? await SetAsideFolder.all(of: broker.id, admin)) ?? []
-            where folder.entry.isLoss && isCounted(folder) {
+            for folder in folders where folder.entry.isLoss && isCounted(folder) {
                 own[folder.partition, default: 0] += max(folder.entry.recordCount, 0)
             }
             most.merge(own, uniquingKeysWith: max)

@@ -115,9 +115,8 @@ struct TopicTrim {
         for topic in topics.sorted() {
             let entries = try? await admin.describeSettings(
                 of: .topic(topic), names: [TopicSettings.cleanupPolicy.name])
-            guard let policy = entries?.first?.value else { continue }
-            let words = policy.split { $0 == "," || $0.isWhitespace }
-            if !words.contains("delete") { found.append(topic) }
+            let policy = entries?.first?.value.flatMap { [CleanupChoice](settingText: $0) }
+            if policy?.contains(.delete) == false { found.append(topic) }
         }
         return found
     }

@@ -6,7 +6,7 @@ extension Admin {
     /// Asks several brokers at the same time. One that cannot be reached fails after a few seconds, and does
     /// not delay the others any longer.
     /// - Returns: the answers in the order of `brokers`.
-    func askEach<Value: Sendable>(
+    package func askEach<Value: Sendable>(
         _ brokers: [Int32], _ body: @escaping @Sendable (Admin, Int32) async throws(ClientError) -> Value
     ) async -> [(broker: Int32, answer: Result<Value, ClientError>)] {
         var limits = self.limits

@@ -52,7 +52,9 @@ enum OffsetLookup {
         _ completion: @escaping (Results) -> Void
     ) {
         guard let connection = core.connection(node) else {
-            let error = ClientError.unreachable(attempts: ["broker \(node) is not part of the cluster"])
+            let error = ClientError.unreachable(attempts: [
+                "broker \(node) is offline, or not part of the cluster"
+            ])
             return completion(every(partitions, error))
         }
         var topics: [String: [ListOffsetsRequest.ListOffsetsPartition]] = [:]

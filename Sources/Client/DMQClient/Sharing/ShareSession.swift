@@ -146,7 +146,8 @@ final class ShareSession {
             fetcher.advanceSessions()
         }
         guard let link = fetcher.links.link(to: node) else {
-            return finish(.failure(.unreachable(attempts: ["broker \(node) is not part of the cluster"])))
+            return finish(
+                .failure(.unreachable(attempts: ["broker \(node) is offline, or not part of the cluster"])))
         }
         let limit = core.configuration.requestMilliseconds.addingSaturated(configuration.waitMilliseconds)
         core.send(request, to: link, milliseconds: limit, finish)
