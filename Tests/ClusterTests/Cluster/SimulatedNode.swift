@@ -111,10 +111,10 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         guard let log = lanes.first.core.logs[MetadataLog.partition] else { return false }
         // After a snapshot, the quorum waits for the checkpoint of its log's new start.
         let isTrimming = log.logStartOffset > log.checkpointed.logStartOffset && log.segmentCount > 1
-        let isOfCheckpoint = [LogLayout.logStartOffsetCheckpoint, LogLayout.recoveryPointCheckpoint].contains
-        {
-            path.hasPrefix(LogLayout.path(log.directory.path, $0))
-        }
+        let names = [
+            LogLayout.inventory, LogLayout.logStartOffsetCheckpoint, LogLayout.recoveryPointCheckpoint,
+        ]
+        let isOfCheckpoint = names.contains { path.hasPrefix(LogLayout.path(log.directory.path, $0)) }
         return log.writer.state == .running || isTrimming && (isOfCheckpoint || path == log.directory.path)
     }
 
