@@ -199,15 +199,41 @@ def test_a_forgotten_volume_does_not_answer_for_a_missing_one(system):
     told(node, "volume-missing")
 
 
-def test_a_drain_names_the_report_that_would_stay_behind(system):
-    node = Volumes(system)
-    node.lose_first_volume()
-    del node.settings["metadata.log.dir"], node.settings["log.dirs"]
-    node.start(2, 3, 4)
-    drain = ("broker", "drain", 1, "--dry-run")
-    assert "records of events-0 are lost" in node.dmq(*drain)
-    node.dmq("set-aside", "discard", "events", "--execute")
-    assert "are lost" not in node.dmq(*drain)
+def with_a_noted_loss(system):
+    """Broker 2 has lost the only replica. The controller's log tells when it has the note of that."""
+    cluster = Cluster(system, {**SETTINGS, "min.insync.replicas": 1}, voters=1)
+    cluster.start(2, 3)
+    create(cluster, {"events": [2]})
+    write(cluster, ["events"])
+    cluster.stop(2)
+    shutil.rmtree(cluster.data(2))
+    cluster.start(2)
+    told(cluster, "volume-missing")
+    log = cluster.data(1) / "__cluster_metadata-0"
+    eventually(lambda: any(b"/events/0" in path.read_bytes() for path in log.glob("*.log")))
+    return cluster
+
+
+@pytest.mark.seconds(10)
+@pytest.mark.parametrize("fate", ["emptied", "drained"])
+def test_the_report_of_a_loss_outlives_its_disk(system, fate):
+    cluster = with_a_noted_loss(system)
+    if fate == "drained":
+        cluster.dmq("broker", "drain", 2)
+    else:
+        cluster.dmq("topic", "alter", "events", "--replicas", 3)
+        eventually(lambda: len(cluster.partitions("events")[0]["isr"]) == 3)
+    cluster.stop(2)
+    shutil.rmtree(cluster.data(2))
+    if fate == "emptied":
+        cluster.start(2)
+    else:
+        cluster.wait_offline(2)
+        cluster.dmq("broker", "unregister", 2)
+    found = told(cluster, "records-set-aside", "records of events-0 may be missing")
+    assert "earlier-loss" in cluster.dmq(*printed(found, "set-aside list"))
+    cluster.dmq(*printed(found, "set-aside discard"))
+    gone(cluster, "records-set-aside")
 
 
 def test_an_unfinished_move_keeps_its_copy_if_the_source_is_lost(system):

@@ -66,7 +66,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     /// Answered when their records are committed in the metadata log, as for `createTopics`; they need
     /// several nodes. The quorum's own requests have a simulation in RaftControllerTests.
     static let metadataCommands: Set<WireAPI> = [
-        .commitRemoteLog,
+        .commitRemoteLog, .registerLosses,
         .alterUserScramCredentials, .electLeaders, .alterPartitionReassignments, .alterPartition,
         .assignReplicasToDirs, .balance, .manageMirror, .updateMirror,
         .brokerRegistration, .controllerRegistration, .unregisterController,

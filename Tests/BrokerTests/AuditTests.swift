@@ -32,7 +32,7 @@ import Testing
         .initializeShareGroupState, .readShareGroupState, .writeShareGroupState, .deleteShareGroupState,
         .readShareGroupStateSummary,
         // Between nodes.
-        .commitRemoteLog, .readReplica, .replicaStream, .readSchemas,
+        .commitRemoteLog, .registerLosses, .readReplica, .replicaStream, .readSchemas,
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
         .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
         .updateMirror, .mirrorProgress,

@@ -38,6 +38,7 @@ extension SampleRequests {
             ScrubRequest(operation: ScrubOperation.start.rawValue, includesPeers: true)
         }
         try visitAll(visitor) { _ in SetAsideRequest() }
+        try visitAll(visitor) { _ in RegisterLossesRequest(brokerID: 7, changes: [.init(topic: "t")]) }
         try visitAll(visitor) { _ in DescribeTrafficRequest() }
         try visitAll(visitor) { _ in ReadReplicaRequest(topicID: topicID) }
         try visitAll(visitor) { _ in ReplicaStreamRequest(replicaID: 7) }

@@ -77,7 +77,8 @@ struct CrossImplementationTests {
         }
         let lacking: [WireAPI] = [
             .coordinate, .balance, .reportLoad, .unregisterController, .manageMirror, .updateMirror,
-            .mirrorProgress, .commitRemoteLog, .scrub, .setAside, .readReplica, .schemaRegistry, .readSchemas,
+            .mirrorProgress, .registerLosses, .commitRemoteLog, .scrub, .setAside, .readReplica,
+            .schemaRegistry, .readSchemas,
             .describeTraffic,
             .replicaStream,
         ]

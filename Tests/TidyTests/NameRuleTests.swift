@@ -39,6 +39,7 @@ private let otherKeys: [String: [String]] = [
     ],
     "listeners, hosts and paths from the node's settings": [
         "Broker/", "BrokerCore/Configuration/", "BrokerCore/Disks/", "BrokerCore/Lane/DirectoryWatch.swift",
+        "BrokerCore/Lane/LossRegister.swift", "BrokerCore/Lane/LossWatch.swift",
         "BrokerCore/Lane/StrayExpiry.swift", "BrokerCore/Controller/BrokerMembership.swift",
         "BrokerCore/Waiting/BlockingWork.swift", "BrokerCore/Lane/LaneMaintenance.swift",
         "BrokerMetrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",

@@ -57,6 +57,9 @@ public struct ConfigurationsImage: Equatable, Sendable {
         foreign[ForeignResource(type: type, name: name)] ?? [:]
     }
 
+    /// The names of the resources of such a type, in no particular order.
+    func foreignNames(ofType type: Int8) -> [String] { foreign.keys.filter { $0.type == type }.map(\.name) }
+
     /// Sets or removes one setting.
     /// - Returns: the changed resource; nil if this release does not know its type.
     mutating func set(_ record: ConfigRecord) -> ConfigurationResource? {

@@ -14,6 +14,7 @@ enum ReplacedVolume: String, CaseIterable {
     case older = "older-volume"
     case ofInSyncReplicas = "stale-leader"
     case ofVoters = "recovered-quorum"
+    case ofReport = "earlier-loss"
 
     /// The topics in one command. The finding names the next ones afterwards.
     private static let namedTopicCount = 20
@@ -53,6 +54,12 @@ enum ReplacedVolume: String, CaseIterable {
                     + "users and permissions may be missing",
                 remedy: "check them and dmq set-aside list, and accept the loss with "
                     + "dmq set-aside discard dmq-quorum --execute")
+        case .ofReport:
+            Finding(
+                .recordsSetAside, .broken, .partitions,
+                "acknowledged records of \(places) may be missing: an earlier loss was never accepted, "
+                    + "and the disk with its report is gone or offline",
+                remedy: "attach that disk if it still exists; then \(accept)")
         }
     }
 }

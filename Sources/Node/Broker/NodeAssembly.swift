@@ -72,7 +72,7 @@ final class NodeAssembly: @unchecked Sendable {
     static func watches(on first: BrokerLane) -> [(any NodeWatch)?] {
         [
             NodeTLSWatch(first), LimitWatch(first), NodeComparison(first), LayoutWatch(first),
-            DeletedTopicWatch(first), StrayWatch(first),
+            DeletedTopicWatch(first), LossWatch(first), StrayWatch(first),
         ]
     }
 
@@ -164,12 +164,13 @@ final class NodeAssembly: @unchecked Sendable {
                 windowSeconds: configuration.settings[BrokerSettings.quotaWindowSeconds]),
             copier: platform.copier, workers: platform.workers)
         let findings = NodeFindings()
+        let coldReader: ColdReader = platform.coldReader ?? .on(platform.workers)
         for lane in platform.lanes {
             let logLane = LogLane(
                 queue: try platform.makeAppendQueue(lane), timeSource: clock,
                 journals: platform.journals,
                 syncDelayMilliseconds: configuration.settings[BrokerSettings.syncDelayMilliseconds],
-                seed: SystemRandom.seed())
+                trustNanoseconds: coldReader.trustNanoseconds, seed: SystemRandom.seed())
             let logs = LogManager(store: store, lane: logLane)
             let replicas = ReplicaManager(
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)
@@ -180,7 +181,7 @@ final class NodeAssembly: @unchecked Sendable {
             let core = LaneCore(
                 configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
                 peers: peers, topicNumbers: lanes.topicNumbers, rackNumbers: lanes.rackNumbers,
-                coldReader: platform.coldReader ?? .on(platform.workers), findings: findings,
+                coldReader: coldReader, findings: findings,
                 presence: presence, clock: clock, logger: logger)
             let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
             try broker.attach()
@@ -286,6 +287,7 @@ final class NodeAssembly: @unchecked Sendable {
         command.features[BrokerImage.handoverFeature] = 0...1
         command.features[Self.healthFeature] = 0...1
         command.features[GracePeriod.feature] = 0...1
+        command.features[LossReport.feature] = 0...1
         command.features.merge(InternalTopics.factorFeatures(configuration.settings)) { $1 }
         command.features.merge(BrokerDefaults.features(configuration.settings)) { $1 }
         return command
@@ -335,6 +337,7 @@ final class NodeAssembly: @unchecked Sendable {
         let recovered = store.recoverLogs(
             choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID, run: platform.runJobs)
         OnlyReplicaLosses(store, image, nodeID: configuration.nodeID).record(recovered)
+        LossRegister(store, image, nodeID: configuration.nodeID).takeOverMissingReports()
         return recovered
     }
 

@@ -30,7 +30,9 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
         var giveUps: [(isForced: Bool, reply: GiveUpReply)] = []
     }
 
-    static var apis: [ServedAPI] { ReadReplicaHandler.served + ScrubHandler.served + SetAsideHandler.served }
+    static var apis: [ServedAPI] {
+        ReadReplicaHandler.served + ScrubHandler.served + SetAsideHandler.served + RegisterLosses.served
+    }
 
     static func metrics(of node: BrokerLanes) -> (any ServiceMetrics)? { IntegrityMetrics(of: node) }
 

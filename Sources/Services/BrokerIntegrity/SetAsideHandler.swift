@@ -70,8 +70,7 @@ enum SetAsideHandler {
             partitionIndex: folder.partition.partition, reason: folder.reason?.name ?? "stray",
             isLoss: folder.isLoss, ageMilliseconds: folder.reason == nil ? -1 : age,
             sizeBytes: folder.byteCount)
-        let stage: SetAsideStage =
-            folder.isRestored ? .restored : folder.hasRestoreBegun ? .restoring : .untouched
+        let stage: SetAsideStage = folder.isRestoreFinished.map { $0 ? .restored : .restoring } ?? .untouched
         entry.stage = stage.rawValue
         if let summary = folder.summary {
             (entry.startOffset, entry.endOffset) = (summary.offsets.lowerBound, summary.offsets.upperBound)
@@ -105,10 +104,9 @@ enum SetAsideHandler {
             switch result {
             case .failure(let error): refuse(CommandRefusal(.kafkaStorageError, "\(error)"), context)
             case .success(let response):
-                if operation == .delete {
-                    context.noteChange(.delete, .topic, topic, [LogField("discarded", folder.path)])
-                }
-                context.respond(response)
+                guard operation == .delete else { return context.respond(response) }
+                context.noteChange(.delete, .topic, topic, [LogField("discarded", folder.path)])
+                LossWatch.forget(folder, in: directory, on: context.broker) { context.respond(response) }
             }
         }
     }

@@ -260,6 +260,11 @@ struct LiveRequest {
                     brokerID: 2, brokerEpoch: node.peerEpoch, currentMetadataOffset: Offset(1_000))
             },
             LiveRequest { node, _ in AllocateProducerIDsRequest(brokerID: 2, brokerEpoch: node.peerEpoch) },
+            LiveRequest { node, _ in
+                RegisterLossesRequest(
+                    brokerID: 2, brokerEpoch: node.peerEpoch,
+                    changes: [.init(isOpen: true, nodeID: 2, topic: "events", topicID: node.eventsID)])
+            },
             LiveRequest(isAccepted: false) { node, _ in
                 CommitRemoteLogRequest(brokerID: 2, brokerEpoch: node.peerEpoch, topicID: node.eventsID)
             },

@@ -14,7 +14,6 @@ import TextFormats
 /// | `topic trim` | the offsets that it prints, or those that it was given if it fails |
 /// | `topic delete` | the topic, until `topic undelete` succeeds |
 /// | `topic elect-leaders --unclean` | what the partitions that it prints lack |
-/// | `broker drain`, `broker replace` | what the partitions lack whose report of a loss stays behind |
 /// | `set-aside restore` | nothing, but records in its target count as readable |
 /// | `set-aside discard --execute` | what a partition with a listed loss lacks |
 /// | `cluster recover-quorum` | the records that no disk has |
@@ -107,10 +106,6 @@ final class OperatorJudge {
         case "topic undelete" where outcome.status == 0: deletedTopics.remove(words[2])
         case "topic elect-leaders" where words.contains("--unclean"):
             acceptLosses(in: outcome.rows.compactMap(\.partition))
-        case "broker drain", "broker replace":
-            let warning = outcome.errors.split(separator: "\n").first { $0.contains("has the report") } ?? ""
-            let named = Set(warning.split { $0 == " " || $0 == "," }.map { String($0) })
-            acceptLosses(in: ledger.owed.map(\.partition).filter { named.contains("\($0)") })
         case "set-aside restore":
             guard let place = words.firstIndex(of: "--to"), !outcome.rows.isEmpty else { return }
             let restored = read(words[place + 1]).numbers

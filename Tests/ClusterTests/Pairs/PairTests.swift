@@ -35,9 +35,18 @@ struct PairTests {
         }
     }
 
-    @Test("records above the compacted part can be given up after that part was copied from a shorter log")
-    func lossAboveCopiedPart() throws {
-        let pair = try #require(EventPair.all.first { $0.name == "copiedLive/peer-folderRemoved" })
+    @Test(
+        "pairs that once failed pass",
+        arguments: [
+            // Records above the compacted part are given up after that part was copied from a shorter log.
+            "copiedLive/peer-folderRemoved",
+            // A scrub must not take the missing end of a compacted segment for Kafka's work.
+            "recentSegmentRemoved/also-inventoryRemoved",
+            // Summaries that a full disk has refused are written when it has room again.
+            "earlierSnapshot-1/fullDisk",
+        ])
+    func formerFailure(_ name: String) throws {
+        let pair = try #require(EventPair.all.first { $0.name == name })
         #expect(try pair.run(seed: 1).problems == [])
     }
 

@@ -208,9 +208,6 @@ struct ChangeSurvey {
         for folder in folders ?? [] where folder.entry.isLoss && folder.stage != .restored {
             facts.unrestoredCount += max(folder.entry.recordCount, 0)
         }
-        let reports = (folders ?? []).filter { $0.entry.isLoss && $0.entry.recordCount <= 0 }
-        facts.reportedLosses = Set(reports.map(\.partition)).filter { drain.plan.targets[$0] != nil }
-            .inOrder()
         return ChangeCheck(.drain(drain.plan, awaitedBrokers: drain.awaitedBrokers), facts)
     }
 

@@ -152,7 +152,6 @@ public struct ChangeCheck: Sendable {
         if !plan.leaderless.isEmpty { consequences.append(.noSource(plan.leaderless)) }
         if !awaitedBrokers.isEmpty { consequences.append(.movesWait(awaitedBrokers)) }
         if facts.unrestoredCount > 0 { consequences.append(.setAsideStays(count: facts.unrestoredCount)) }
-        if !facts.reportedLosses.isEmpty { consequences.append(.reportStays(facts.reportedLosses)) }
         if let rate = facts.throttle { consequences.append(.copiesThrottled(byteRate: rate)) }
     }
 

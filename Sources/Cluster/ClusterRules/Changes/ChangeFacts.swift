@@ -55,8 +55,6 @@ public struct ChangeFacts: Sendable {
     public var throttle: Int64?
     /// The lost records that a drained broker has set aside, and that no restore has written.
     public var unrestoredCount: Int64 = 0
-    /// The partitions for which it reports a loss without having the records.
-    public var reportedLosses: [TopicPartition] = []
 
     public init() {}
 

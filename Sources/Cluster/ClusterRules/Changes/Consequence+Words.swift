@@ -35,8 +35,6 @@ extension Consequence {
         case .movesWait(let ids): "some moves wait for offline replicas on \(brokerList(ids))"
         case .setAsideStays(let count):
             "the broker has \(count) lost record\(count == 1 ? "" : "s") set aside, which no move copies"
-        case .reportStays(let partitions):
-            "records of \(list(partitions)) are lost, and only this broker's disk has the report of that"
         case .protectedOnOneDisk(let topic):
             "topic \(topic) is protected, and this would leave its records on a single disk"
         case .oneReplica(let topic): "with one replica, topic \(topic) loses its records if a disk fails"
@@ -82,7 +80,6 @@ extension Consequence {
         case .noSource: "dmq cluster health names the cause"
         case .movesWait: "start them, replace their failed disks, or drain them too"
         case .setAsideStays: "run dmq set-aside restore before you stop it for good"
-        case .reportStays: "follow dmq cluster health before you stop it for good"
         case .protectedOnOneDisk(let topic):
             "if you mean it, first run dmq config set --topic \(topic) dmq.protected=false"
         case .stateLost: "add --force to the dmq command if you mean it"

@@ -35,7 +35,6 @@ public enum Consequence: Sendable, Equatable {
     case noSource([TopicPartition])
     case movesWait([Int32])
     case setAsideStays(count: Int64)
-    case reportStays([TopicPartition])
 
     // Topics
     case protectedOnOneDisk(String)
@@ -58,8 +57,8 @@ public enum Consequence: Sendable, Equatable {
             .protectedOnOneDisk, .stateLost, .nodesLockedOut, .loginLost:
             .refused
         case .onlyReplicaStops, .neededReplicaStops: .unavoidable
-        case .twoVoters, .replicasStay, .voteStays, .fewOpenBrokers, .movesWait, .setAsideStays,
-            .reportStays, .oneReplica, .allReplicasNeeded, .clientsStalled, .throttleStays, .copiesThrottled:
+        case .twoVoters, .replicasStay, .voteStays, .fewOpenBrokers, .movesWait, .setAsideStays, .oneReplica,
+            .allReplicasNeeded, .clientsStalled, .throttleStays, .copiesThrottled:
             .warning
         }
     }

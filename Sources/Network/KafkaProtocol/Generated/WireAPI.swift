@@ -103,6 +103,7 @@ public enum WireAPI: Int16, Hashable, Sendable, CaseIterable {
     case manageMirror = 240
     case updateMirror = 241
     case mirrorProgress = 242
+    case registerLosses = 249
     case scrub = 250
     case readReplica = 251
     case schemaRegistry = 252
@@ -364,7 +365,7 @@ extension WireAPI {
         "",  // 246
         "",  // 247
         "",  // 248
-        "",  // 249
+        "RegisterLosses",  // 249 RegisterLosses
         "Scrub",  // 250 Scrub
         "ReadReplica",  // 251 ReadReplica
         "SchemaRegistry",  // 252 SchemaRegistry
@@ -625,7 +626,7 @@ extension WireAPI {
         0...0,  // 246
         0...0,  // 247
         0...0,  // 248
-        0...0,  // 249
+        0...0,  // 249 RegisterLosses
         0...0,  // 250 Scrub
         0...0,  // 251 ReadReplica
         0...0,  // 252 SchemaRegistry
@@ -886,7 +887,7 @@ extension WireAPI {
         Int16.max,  // 246
         Int16.max,  // 247
         Int16.max,  // 248
-        Int16.max,  // 249
+        0,  // 249 RegisterLosses
         0,  // 250 Scrub
         0,  // 251 ReadReplica
         0,  // 252 SchemaRegistry

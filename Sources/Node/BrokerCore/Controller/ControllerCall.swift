@@ -42,7 +42,7 @@ final class ControllerCall<Command: BrokerCommand> {
                 // Heartbeats must not wait behind bulky requests.
                 let use: PeerLinks.Use =
                     switch Command.Request.apiKey {
-                    case .commitRemoteLog, .deleteTopics: .commands
+                    case .commitRemoteLog, .deleteTopics, .registerLosses: .commands
                     case .alterPartition, .assignReplicasToDirs: .replicaReports
                     default: .membership
                     }

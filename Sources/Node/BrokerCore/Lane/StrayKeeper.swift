@@ -30,6 +30,8 @@ final class StrayKeeper {
         startImage = broker.core.metadata
     }
 
+    private var lossWatch: LossWatch? { broker.siblings.watches[LossWatch.self] }
+
     /// Call it about once a second.
     func tick() {
         callCount += 1
@@ -58,43 +60,42 @@ final class StrayKeeper {
                 rest(0)
             } isReplicated: { folder in
                 // The others have the records, or report their own loss. Those added later copy the loss.
-                folder.reason != .shorterLeader && images.allSatisfy { Self.mayCopyAgain(folder, $0, nodeID) }
+                folder.reason != .shorterLeader
+                    && images.allSatisfy { folder.mayBeCopiedAgain($0, nodeID: nodeID) }
             }
             expiry.removeExpired(of: strays, facts)
             strays.limitSpace(percent: facts.settings[BrokerSettings.setAsidePercent])
-            let open = strays.known.filter { $0.isLoss && $0.summary?.offsets.isEmpty == false }
-            return (expiry, open.filter { Self.mayCopyAgain($0, facts.image, nodeID) })
+            return (expiry, strays.known.filter(\.isLoss))
         } then: { [weak self] expiry, losses in
             self?.expiry = expiry
-            for folder in losses { self?.reconsiderLoss(folder) }
+            for folder in losses where folder.mayBeCopiedAgain(facts.image, nodeID: nodeID) {
+                self?.reconsiderLoss(folder)
+            }
+            self?.lossWatch?.noteLook(hasLosses: !losses.isEmpty)
         }
-    }
-
-    /// Whether another replica may have the records of a loss.
-    private static func mayCopyAgain(_ folder: StrayFolder, _ image: MetadataImage, _ nodeID: Int32) -> Bool {
-        // The missing frames of a journal may have been of any partition.
-        if folder.isOfJournal {
-            return !image.topics.all.contains { $0.partitions.contains { $0.isOnlyReplica(nodeID) } }
-        }
-        // These reasons say that no replica had the records.
-        guard ![.missingEnd, .amidDamage].contains(folder.reason), folder.reason?.isOfVolume != true,
-            let partition = folder.topicID.flatMap({ image.topics[$0, folder.partition.partition] })
-        else { return false }
-        return partition.replicas.count > 1 && !partition.isOnlyReplica(nodeID)
     }
 
     /// Ends the report of a loss if the replica has copied the records again.
     private func reconsiderLoss(_ folder: StrayFolder) {
-        guard let summary = folder.summary else { return }
+        guard let summary = folder.summary, !summary.offsets.isEmpty else { return }
         eagerUntilMilliseconds = max(
             eagerUntilMilliseconds, folder.timeMilliseconds.addingSaturated(Self.recentLossMilliseconds))
         guard let topic = folder.topicID.flatMap({ broker.core.metadata.topics[$0] }) else { return }
         let partition = TopicPartition(topic: topic.name, partition: folder.partition.partition)
+        let (nodeID, image) = (broker.core.nodeID, broker.core.metadata.topics[topic.id, partition.partition])
+        let stillCopies = image.map { $0.replicas.contains(nodeID) && !$0.inSyncReplicas.contains(nodeID) }
         broker.gatherFromLogs(
             [partition], partition: { $0 }, failed: { _ in false },
             work: { owner, partition, access throws(ReplicaError) in
                 try Self.isCommitted(summary, in: owner.core.logs[partition], access)
-            }, done: { [weak self] in if $0[0] { self?.clearLoss(folder) } })
+            },
+            done: { [weak self] isCommitted in
+                if isCommitted[0] {
+                    self?.clearLoss(folder)
+                } else if stillCopies == false {
+                    self?.lossWatch?.confirm(folder)
+                }
+            })
     }
 
     private static func isCommitted(_ summary: SetAsideSummary, in log: PartitionLog?, _ access: DiskAccess)
@@ -109,5 +110,19 @@ final class StrayKeeper {
             directory.strays.clearLoss(of: folder)
         } then: { _ in
         }
+    }
+}
+
+extension StrayFolder {
+    /// Whether another replica may have the records of a loss.
+    func mayBeCopiedAgain(_ image: MetadataImage, nodeID: Int32) -> Bool {
+        // These reasons say that no replica had the records.
+        if [.missingEnd, .amidDamage].contains(reason) || reason?.isOfVolume == true { return false }
+        // The missing frames of a journal may have been of any partition.
+        if isOfJournal {
+            return !image.topics.all.contains { $0.partitions.contains { $0.isOnlyReplica(nodeID) } }
+        }
+        guard let current = topicID.flatMap({ image.topics[$0, partition.partition] }) else { return false }
+        return current.replicas.count > 1 && !current.isOnlyReplica(nodeID)
     }
 }

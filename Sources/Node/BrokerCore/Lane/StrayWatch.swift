@@ -28,6 +28,7 @@ package final class StrayWatch: NodeWatch, TimerHandler, @unchecked Sendable {
 
     package func timerFired(_ tag: UInt64) {
         for keeper in keepers { keeper.tick() }
+        broker.siblings.watches[LossWatch.self]?.tick()
         schedule()
     }
 

@@ -11,7 +11,7 @@ package struct ColdReader: Sendable {
     /// Queues a job behind the others of its kind and log directory; false if it is not taken.
     var submit: @Sendable (BlockingResource, @escaping @Sendable () -> Void) -> Bool = { _, _ in false }
     /// See `ReadBudget.trustNanoseconds`.
-    var trustNanoseconds = ReadBudget.trustNanoseconds
+    package var trustNanoseconds = ReadBudget.trustNanoseconds
     /// Whether loads take the pauses of their scheduler. Simulations have no thread that could.
     var takesPauses = true
 

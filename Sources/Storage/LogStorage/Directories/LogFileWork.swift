@@ -76,7 +76,8 @@ public struct LogFileWork {
     /// - Parameter loadCount: the loads that have not been enough. Memory may be too short to keep them.
     func access(afterLoads loadCount: Int = 0) -> DiskAccess {
         guard isInBackground, loadCount < Self.loadLimit else { return .blocking }
-        return .memoryOnly(now: log.lane.timeSource.monotonicNanoseconds())
+        return .memoryOnly(
+            now: log.lane.timeSource.monotonicNanoseconds(), trustNanoseconds: log.lane.trustNanoseconds)
     }
 
     private static let loadLimit = 24

@@ -22,6 +22,8 @@ public final class LogLane {
 
     public let queue: any AppendQueue
     public let timeSource: any TimeSource
+    /// See `ReadBudget.trustNanoseconds`. Fetches rely on what reads in the background have found.
+    let trustNanoseconds: UInt64
     let scanContext: ScanContext
     /// When a batch was last refused for its timestamp, and by how many milliseconds that was ahead. For any
     /// thread.
@@ -56,8 +58,10 @@ public final class LogLane {
     ///   - seed: seeds the random jitter that spreads segment rolls over time.
     public init(
         queue: any AppendQueue, timeSource: any TimeSource, journals: Journals? = nil,
-        syncDelayMilliseconds: Int? = nil, seed: UInt64 = 0
+        syncDelayMilliseconds: Int? = nil, trustNanoseconds: UInt64 = ReadBudget.trustNanoseconds,
+        seed: UInt64 = 0
     ) {
+        self.trustNanoseconds = trustNanoseconds
         sharedJournals = journals
         self.queue = queue
         self.timeSource = timeSource

@@ -63,10 +63,12 @@ public enum RemovalReason: UInt8, Sendable, CaseIterable {
     case secondLog = 43
     /// The quorum was recovered from one node, which may have lacked the latest metadata.
     case recoveredQuorum = 44
+    /// The metadata tell of a report that was on a disk which is gone.
+    case earlierLoss = 45
 
     /// Whether the records are on another volume, if anywhere. The folder is only a report.
     public var isOfVolume: Bool {
-        [.missingVolume, .olderVolume, .staleLeader, .recoveredQuorum].contains(self)
+        [.missingVolume, .olderVolume, .staleLeader, .recoveredQuorum, .earlierLoss].contains(self)
     }
 
     var setsAside: Bool { rawValue >= Self.leaderChange.rawValue }

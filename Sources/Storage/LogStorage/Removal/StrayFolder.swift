@@ -27,10 +27,8 @@ public struct StrayFolder: Sendable {
     public let byteCount: Int64
     /// Nil for a whole log, and until `StrayFolders.summarize` has read the records.
     public internal(set) var summary: SetAsideSummary?
-    /// Whether a restore of the records has begun.
-    public let hasRestoreBegun: Bool
-    /// Whether a restore has written all records that the partition lacked.
-    public let isRestored: Bool
+    /// Whether a restore has written all records that the partition lacked; nil if none has begun.
+    public let isRestoreFinished: Bool?
     /// The log directory whose absence the folder reports; nil if it does not say.
     let missingDirectory: DirectoryID?
     /// The segments in the order of their offsets, or a journal.
@@ -78,8 +76,7 @@ public struct StrayFolder: Sendable {
             ($0, (try? fileSystem.attributes(of: LogLayout.path(path, $0)))?.byteCount ?? 0)
         }
         let names = entries.map(\.name)
-        hasRestoreBegun = names.contains(Self.restoreMark(in: path, isFinished: false))
-        isRestored = names.contains(Self.restoreMark(in: path, isFinished: true))
+        isRestoreFinished = [true, false].first { names.contains(Self.restoreMark(in: path, isFinished: $0)) }
         let mark = names.first { $0.hasPrefix(Self.directoryMarkPrefix) }
         missingDirectory = mark.flatMap { DirectoryID($0.dropFirst(Self.directoryMarkPrefix.count)) }
         recordFiles = files.filter { LogLayout.holdsRecords($0.name) && $0.byteCount > 0 }

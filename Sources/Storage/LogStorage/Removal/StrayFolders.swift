@@ -11,6 +11,9 @@ public final class StrayFolders: Sendable {
         var unfinished: Set<String> = []
         /// By the paths of their folders.
         var unlistedLosses: [String: (partition: TopicPartition, reason: RemovalReason)] = [:]
+        /// The paths of the folders whose summary is only in memory.
+        var unstored: Set<String> = []
+        var endedLosses: [StrayFolder] = []
         var isOutdated = true
         var serial = 0
         var nameCount = 0
@@ -56,6 +59,9 @@ public final class StrayFolders: Sendable {
     public var unlistedLosses: [(partition: TopicPartition, reason: RemovalReason)] {
         state.withLock { $0.unlistedLosses }.sorted { $0.key < $1.key }.map(\.value)
     }
+
+    /// The losses that this process has seen end, because their folders went or their records came back.
+    public var endedLosses: [StrayFolder] { state.withLock { $0.endedLosses } }
 
     /// Whether a loss still waits for `list` or for `summarize`.
     public var hasUnmeasuredLoss: Bool {
@@ -127,7 +133,10 @@ public final class StrayFolders: Sendable {
 
     private func reread(_ path: String) {
         let folder = StrayFolder(at: path, fileSystem)
-        state.withLock { ($0.folders[path], $0.unlistedLosses[path]) = (folder, nil) }
+        state.withLock { state in
+            if folder == nil, let gone = state.folders[path], gone.isLoss { state.endedLosses.append(gone) }
+            (state.folders[path], state.unlistedLosses[path]) = (folder, nil)
+        }
     }
 
     /// Syncs the new set-aside folders, and writes their summaries. A later call repeats what has failed.
@@ -137,6 +146,9 @@ public final class StrayFolders: Sendable {
     ///     can show that later, so the answer is stored with the summary.
     public func summarize(goesOn: () -> Bool = { true }, isReplicated: (StrayFolder) -> Bool = { _ in false })
     {
+        for path in state.withLock({ exchange(&$0.unstored, with: []) }).sorted() {
+            if let folder = self[path], let summary = folder.summary { store(summary, in: folder) }
+        }
         for folder in known where folder.reason != nil && folder.summary == nil {
             change(folder) {
                 if folder.byteCount == 0, !folder.isLoss { return try removal(of: folder).removeFolder() }
@@ -160,6 +172,7 @@ public final class StrayFolders: Sendable {
     public func clearLoss(of folder: StrayFolder) {
         guard var summary = folder.summary else { return }
         summary.isLoss = false
+        state.withLock { $0.endedLosses.append(folder) }
         store(summary, in: folder)
     }
 
@@ -173,12 +186,14 @@ public final class StrayFolders: Sendable {
         if let failure { throw failure }
     }
 
-    /// On a full disk the summary is only kept in memory, and the next start derives it again.
+    /// On a full disk the summary is only kept in memory, until `summarize` finds room or the next start
+    /// derives it again.
     private func store(_ summary: SetAsideSummary, in folder: StrayFolder) {
         do {
             try summary.write(in: folder, fileSystem)
         } catch {
             if case .io(let cause) = error { noteFailure(cause) }
+            state.withLock { _ = $0.unstored.insert(folder.path) }
         }
         state.withLock { $0.folders[folder.path]?.summary = summary }
     }
