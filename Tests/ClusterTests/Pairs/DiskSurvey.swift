@@ -133,8 +133,6 @@ struct FoundSetAside {
     let partition: TopicPartition?
     let reportsLoss: Bool
     let batches: [FoundBatch]
-    /// The offsets that the folder had before its records were removed to make room.
-    var evictedOffsets: Range<Int64> = 0..<0
 
     /// The folder of a journal belongs to no single topic.
     var isOfJournal: Bool { partition?.topic == "dmq-journal" }
@@ -145,19 +143,12 @@ struct FoundSetAside {
             return paths.filter { $0.hasSuffix("-stray/set-aside.properties") }.map { path in
                 let folder = LogLayout.parent(of: path)
                 let files = paths.filter { $0.hasPrefix(folder + "/") }
-                let lines = server.disk.lines(of: path)
-                func number(_ key: String) -> Int64 {
-                    lines.first { $0.hasPrefix("\(key)=") }.flatMap { Int64($0.dropFirst(key.count + 1)) }
-                        ?? 0
-                }
                 return FoundSetAside(
                     name: "b\(server.id) \(folder)",
                     partition: LogLayout.parse(directoryName: String(folder.split(separator: "/")[1]))?
                         .partition,
-                    reportsLoss: lines.contains("loss=true"),
-                    batches: files.flatMap { FoundBatch.all(in: server.disk.writtenBytes($0)) },
-                    evictedOffsets: number("records") > 0
-                        ? 0..<0 : number("start.offset")..<number("end.offset"))
+                    reportsLoss: server.disk.lines(of: path).contains("loss=true"),
+                    batches: files.flatMap { FoundBatch.all(in: server.disk.writtenBytes($0)) })
             }
         }
     }

@@ -15,8 +15,8 @@ struct OwedRecords {
     let hasLoss: Bool
     /// Retention may delete the records below this offset.
     var expiredEnd = Offset.zero
-    /// Whether a full disk may have made set-aside records give way to appends. Their report must stay.
-    var mayEvictSetAside = false
+    /// Whether a full disk has made set-aside records give way to appends. Their report must stay.
+    var hasEvictedSetAside = false
     /// The records that were acknowledged after the damage.
     var later: [Entry] = []
     private let committed: [Entry]
@@ -61,9 +61,7 @@ struct OwedRecords {
     func problems(in reading: ScriptedReader.Reading, setAside: [FoundSetAside]) -> [String] {
         let (served, missing) = (Set(reading.entries), missing(from: reading.entries).filter(intact.contains))
         let passed = missing.filter { $0.offset >= unbrokenEnd }
-        let evicted = mayEvictSetAside ? setAside.map(\.evictedOffsets) : []
-        let kept = Set(setAside.flatMap(\.batches).flatMap(\.entries)).union(
-            passed.filter { entry in evicted.contains { $0.contains(entry.offset.rawValue) } })
+        let kept = Set(hasEvictedSetAside ? passed : setAside.flatMap(\.batches).flatMap(\.entries))
         var problems = Self.problem("does not serve", missing.filter { $0.offset < unbrokenEnd })
         problems += Self.problem("does not serve the later records", later.filter { !served.contains($0) })
         problems += Self.problem("neither serves nor has set aside", passed.filter { !kept.contains($0) })

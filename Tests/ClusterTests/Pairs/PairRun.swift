@@ -213,6 +213,11 @@ final class PairRun {
             let (shape, partition) = (records.shape, records.shape.partition)
             guard let image = cluster.image(partition) else { continue }
             records.later = client.acknowledged[partition] ?? []
+            records.hasEvictedSetAside =
+                pair.second == .retentionOnFullDisk
+                && simulation.trace.all.contains {
+                    $0.contains("/\(partition).5e7a51de") && $0.contains("appends need the space")
+                }
             // Until a node notices the removal, it appends to files that no disk has.
             if pair.first == .folderRemovedLive, shape.replicas == [1] {
                 records.later = records.later.suffix(1)

@@ -44,6 +44,8 @@ struct PairTests {
             "recentSegmentRemoved/also-inventoryRemoved",
             // Summaries that a full disk has refused are written when it has room again.
             "earlierSnapshot-1/fullDisk",
+            // The report stays when its records make room for appends.
+            "journalCut/retentionOnFullDisk",
         ])
     func formerFailure(_ name: String) throws {
         let pair = try #require(EventPair.all.first { $0.name == name })

@@ -158,10 +158,7 @@ extension PairRun {
         // Set-aside records give way if that restores the reserve. With this one they must stay.
         if pair.second == .fullDisk { simulation.settingChanges["dmq.disk.reserve.bytes"] = "1048576" }
         try strike(thenStarting: [1])
-        if pair.second == .retentionOnFullDisk {
-            try expireOldRecords()
-            for index in owed.indices { owed[index].mayEvictSetAside = true }
-        }
+        if pair.second == .retentionOnFullDisk { try expireOldRecords() }
         let server = simulation.machine(1)
         // With no capacity the disk stays full when files are deleted, as if another program took the room.
         server.disk.setCapacity(pair.second == .fullDisk ? server.disk.usedByteCount + 8192 : 0)
