@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import time
 
 import pytest
 
@@ -356,7 +357,7 @@ def test_a_failed_disk_is_put_right(system, remedy):
     assert count(cluster) == len(VALUES)
 
 
-@pytest.mark.seconds(10)
+@pytest.mark.seconds(70)
 @pytest.mark.parametrize("remedy", ["free some space", "lower the retention", "add a disk"])
 @pytest.mark.release
 def test_a_disk_that_fills_up_gets_room(system, remedy):
@@ -376,6 +377,8 @@ def test_a_disk_that_fills_up_gets_room(system, remedy):
         if remedy == "free some space":
             with following("disk-not-relieved", cluster) as step:
                 assert "add a broker" in step("balance", status=None, is_advised=True)
+                # After the last sample of the traffic, no change of the load makes the node report its disk.
+                time.sleep(20)
                 (disk / "other").unlink()
         elif remedy == "lower the retention":
             cluster.dmq("topic", "alter", "events", "-c", "retention.ms=1")

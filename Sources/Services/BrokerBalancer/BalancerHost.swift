@@ -42,6 +42,9 @@ extension ControllerHost {
         balancer?.answer(report) ?? ReportLoadResponse(errorCode: .notController)
     }
 
-    /// Whether this node's balancer has ordered moves between lanes or directories that have not ended.
-    var hasMovesInside: Bool { balancer?.reports.insideMoves.isEmpty == false }
+    /// Whether this node's balancer waits for the end of moves between lanes or directories, or of a blocker
+    /// such as a full disk.
+    var awaitsChange: Bool {
+        balancer?.reports.insideMoves.isEmpty == false || balancer?.outlook?.blockers.isEmpty == false
+    }
 }

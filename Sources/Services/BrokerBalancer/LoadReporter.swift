@@ -104,7 +104,7 @@ final class LoadReporter {
 
     /// Reports if the last report was long ago. A single node with one log directory has nothing to gain.
     func keepAlive() {
-        if host.quorumMember.isAlone, core.logs.store.partitionDirectories.count == 1, !host.hasMovesInside {
+        if host.quorumMember.isAlone, core.logs.store.partitionDirectories.count == 1, !host.awaitsChange {
             return
         }
         if core.lane.now >= lastReport.adding(milliseconds: Self.idleMilliseconds) {
