@@ -12,6 +12,7 @@ import Testing
 @Suite("The batch after one that has failed")
 struct RefusedBatchTests {
     private let fixture: LaneFixture
+    private let port: UInt16
     private let client: BrokerClient
     private static let topicID = TopicID(UniqueID(high: 7, low: 7))
 
@@ -23,7 +24,8 @@ struct RefusedBatchTests {
 
     init() throws {
         fixture = try LaneFixture()
-        client = try BrokerClient(port: try fixture.listen())
+        port = try fixture.listen()
+        client = try BrokerClient(port: port)
         assign(nil, epoch: 0)
     }
 
@@ -41,10 +43,13 @@ struct RefusedBatchTests {
     }
 
     /// Sends a batch of two records for each sequence number.
-    private func produce(_ sequences: Int32..., version: Int16 = 9, valueByteCount: Int = 5) throws
+    private func produce(
+        _ sequences: Int32..., version: Int16 = 9, valueByteCount: Int = 5, on other: BrokerClient? = nil
+    ) throws
         -> [ErrorCode?]
     {
-        try sequences.map { sequence in
+        let client = other ?? client
+        return try sequences.map { sequence in
             let batch = TestBatches.batch(
                 count: 2, value: Array(repeating: 7, count: valueByteCount), producerID: 5, producerEpoch: 0,
                 sequence: sequence)
@@ -110,6 +115,13 @@ struct RefusedBatchTests {
         #expect(try produce(second, third) == [.notEnoughReplicas, .notEnoughReplicas])
         if first != 0 { #expect(try produce(first, second) == [.notEnoughReplicas, .notEnoughReplicas]) }
         #expect(try produce(first, second, third).allSatisfy { $0 == ErrorCode.none })
+    }
+
+    @Test("is not appended by a late request on another connection")
+    func lateRequest() throws {
+        #expect(try produce(2) == [.notEnoughReplicas])
+        #expect(try produce(2, on: BrokerClient(port: port)) == [.notEnoughReplicas])
+        #expect(try produce(0, 2).allSatisfy { $0 == ErrorCode.none })
     }
 
     @Test("waits for the parts of a new producer's first batch, which was too large")

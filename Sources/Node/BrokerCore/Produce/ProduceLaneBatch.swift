@@ -201,7 +201,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         var answer = ProduceAnswer(error, in: records)
         var followsGap = answer.error == .outOfOrderSequenceNumber
         if case .log(_, .producer(.unknownPredecessor)) = error, let batch = parts[index].sequences {
-            refused.noteBeginning(batch, of: parts[index].partition)
+            refused.noteBeginning(batch, of: parts[index].partition, on: produce.options.connection)
             followsGap = true
         }
         if followsGap, let earlier = parts[index].errorBefore, RefusedBatches.passesOn(earlier) {
@@ -242,7 +242,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     @inline(__always)
     private func mayFollowGap(_ index: Int, _ leader: LeaderReplica) -> Bool {
         if !refused.isEmpty, let batch = parts[index].sequences {
-            let isRetry = refused.takeBeginning(batch, of: parts[index].partition)
+            let isRetry = refused.takeBeginning(
+                batch, of: parts[index].partition, on: produce.options.connection)
             parts[index].errorBefore = refused.takeError(before: batch, of: parts[index].partition)
             if parts[index].errorBefore != nil { return false }
             if isRetry { return true }

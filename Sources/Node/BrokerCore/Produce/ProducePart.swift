@@ -14,6 +14,8 @@ struct ProduceOptions: Sendable {
     var isBulk = false
     /// The producer's rack.
     var rack = RackNumber.unknown
+    /// Tells a retry from a late request on a connection that the producer has given up.
+    var connection: ObjectIdentifier?
 }
 
 /// A batch of a produce request, on its way to its partition, and what became of it.

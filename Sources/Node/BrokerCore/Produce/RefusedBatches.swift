@@ -75,8 +75,9 @@ final class RefusedBatches {
     private let lane: Lane
     /// By the first sequence number of the batch that follows the failed one.
     private var errors = Table<ErrorCode>() { didSet { noteChange() } }
-    /// The batches that were refused as the first of an unknown producer, by their first sequence number.
-    private var beginnings = Table<Void>() { didSet { noteChange() } }
+    /// The connections on which batches were refused as the first of an unknown producer, by their first
+    /// sequence number.
+    private var beginnings = Table<ObjectIdentifier>() { didSet { noteChange() } }
     /// Stored, so that an append need not load the tables.
     private(set) var isEmpty = true
     private var hasTimer = false
@@ -115,13 +116,18 @@ final class RefusedBatches {
     }
 
     /// Records that the log has refused a batch as the first of an unknown producer.
-    func noteBeginning(_ batch: BatchSequences, of partition: TopicPartition) {
-        beginnings.set((), for: Key(partition, batch, batch.first))
+    func noteBeginning(
+        _ batch: BatchSequences, of partition: TopicPartition, on connection: ObjectIdentifier?
+    ) {
+        if let connection { beginnings.set(connection, for: Key(partition, batch, batch.first)) }
     }
 
-    /// Returns and forgets whether the log has refused this batch as the first of an unknown producer.
-    func takeBeginning(_ batch: BatchSequences, of partition: TopicPartition) -> Bool {
-        beginnings.take(Key(partition, batch, batch.first)) != nil
+    /// Returns and forgets whether the log has refused this batch as the first of an unknown producer. On
+    /// another connection the batch may have been sent before the producer heard of any failure.
+    func takeBeginning(
+        _ batch: BatchSequences, of partition: TopicPartition, on connection: ObjectIdentifier?
+    ) -> Bool {
+        beginnings.take(Key(partition, batch, batch.first)).map { $0 == connection } ?? false
     }
 
     private func noteChange() {
