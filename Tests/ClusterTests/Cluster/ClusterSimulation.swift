@@ -1,5 +1,6 @@
 import Base
 import ClusterMetadata
+import ClusterRules
 import LogStorage
 import NodeLinks
 import RaftController
@@ -219,9 +220,13 @@ final class ClusterSimulation {
         for client in clients { client.end() }
         // The sessions of the group's members expire, which changes its log.
         run(milliseconds: 2000)
-        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty && isAtRest() }
-        // The last high watermarks reach the followers.
-        run(milliseconds: 500)
+        // A resting broker is in sync only while it is needed, and leaves when another one's rest ends.
+        repeat {
+            expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty && isAtRest() }
+            // The last high watermarks reach the followers.
+            run(milliseconds: 500)
+        } while failure == nil && !unsettled().isEmpty
+            && metadata.brokers.unfenced.contains { $0.standing.entries.contains { $0.phase == .resting } }
         if failure != nil { return }
         checker.checkEnd()
         checker.checkCompaction(of: servers.compactMap(\.node))
