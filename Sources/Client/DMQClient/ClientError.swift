@@ -67,6 +67,11 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
 
     static func unreachable(attempts: [String]) -> ClientError { .link(.unreachable(attempts: attempts)) }
 
+    /// The metadata have no address for this broker.
+    static func absent(_ broker: BrokerChoice) -> ClientError {
+        .unreachable(attempts: ["\(broker) is offline, or not part of the cluster"])
+    }
+
     static func malformed(node: String, api: APIKey, reason: String) -> ClientError {
         .link(.malformed(node: node, api: api, reason: reason))
     }

@@ -61,10 +61,7 @@ struct CommitRemoteLog: BrokerCommand {
     func decide(_ image: MetadataImage, _ context: inout DecisionContext) throws(CommandRefusal) -> Decision<
         Void
     > {
-        guard image.brokers[body.brokerID]?.epoch == body.brokerEpoch else {
-            throw CommandRefusal(
-                .staleBrokerEpoch, "broker \(body.brokerID) is not registered with that epoch")
-        }
+        _ = try RegisteredBroker.find(body.brokerID, epoch: body.brokerEpoch, image)
         if body.operation == Self.forgetOperation { return try forget(image) }
         if body.operation == Self.renewOperation { return try renewToken(image, &context) }
         guard let kind = RemoteLogChange.Kind(rawValue: body.operation),

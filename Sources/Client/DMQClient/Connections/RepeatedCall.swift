@@ -113,7 +113,7 @@ final class RepeatedCall<Request: RequestMessage> {
     private func send(to choice: BrokerChoice) {
         guard let connection = core.connection(choice, avoiding: refused) else {
             if core.isClosed { return completion(.failure(.closed)) }
-            return again(after: .unreachable(attempts: ["\(choice) is offline, or not part of the cluster"]))
+            return again(after: .absent(choice))
         }
         var wanted = requestMilliseconds
         var connecting = limits.connectMilliseconds

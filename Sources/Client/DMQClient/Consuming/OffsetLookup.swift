@@ -52,10 +52,7 @@ enum OffsetLookup {
         _ completion: @escaping (Results) -> Void
     ) {
         guard let connection = core.connection(node) else {
-            let error = ClientError.unreachable(attempts: [
-                "broker \(node) is offline, or not part of the cluster"
-            ])
-            return completion(every(partitions, error))
+            return completion(every(partitions, .absent(.node(node))))
         }
         var topics: [String: [ListOffsetsRequest.ListOffsetsPartition]] = [:]
         for partition in partitions {

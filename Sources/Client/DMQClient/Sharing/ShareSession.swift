@@ -145,10 +145,7 @@ final class ShareSession {
             // It may be the turn of another now.
             fetcher.advanceSessions()
         }
-        guard let link = fetcher.links.link(to: node) else {
-            return finish(
-                .failure(.unreachable(attempts: ["broker \(node) is offline, or not part of the cluster"])))
-        }
+        guard let link = fetcher.links.link(to: node) else { return finish(.failure(.absent(.node(node)))) }
         let limit = core.configuration.requestMilliseconds.addingSaturated(configuration.waitMilliseconds)
         core.send(request, to: link, milliseconds: limit, finish)
     }

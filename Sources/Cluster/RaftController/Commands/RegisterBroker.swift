@@ -5,11 +5,11 @@ internal import KafkaProtocol
 public import RecordFormat
 
 /// Looks up the registration of the broker that a request refers to.
-enum RegisteredBroker {
+public enum RegisteredBroker {
     /// Returns the registered broker `id`.
     /// - Parameter epoch: the expected broker epoch; nil matches any.
     /// - Throws: if the broker is not registered, or has another epoch.
-    static func find(
+    public static func find(
         _ id: Int32, epoch: Int64?, _ image: MetadataImage
     ) throws(CommandRefusal) -> BrokerImage {
         guard let broker = image.brokers[id] else {

@@ -13,7 +13,8 @@ final class ForwardedRequest: @unchecked Sendable {
     private let context: RequestContext
     private let envelope: EnvelopeRequest
     private let serveHere: @Sendable () -> Void
-    private var deadline: UInt64 = 0
+    /// Set by the first attempt.
+    private var deadline: UInt64?
     private var backoff = Backoff(first: 20, longest: 320)
 
     /// How long an active controller is looked for. An election takes less than a second.
@@ -37,10 +38,11 @@ final class ForwardedRequest: @unchecked Sendable {
         self.envelope = envelope
     }
 
+    /// Makes an attempt. On the client's lane.
     func start() {
         context.broker.controller.perform { [self] host in
             guard let host else { return giveUp() }
-            deadline = host.core.lane.moment(afterMilliseconds: Self.searchMilliseconds)
+            deadline = deadline ?? host.core.lane.moment(afterMilliseconds: Self.searchMilliseconds)
             attempt(host)
         }
     }
@@ -73,19 +75,10 @@ final class ForwardedRequest: @unchecked Sendable {
 
     private func retry(_ host: ControllerHost) {
         let lane = host.core.lane
-        if lane.now >= deadline { return giveUp() }
+        guard let deadline, lane.now < deadline else { return giveUp() }
         lane.schedule(afterMilliseconds: backoff.next()) { [self] in
-            context.core.lane.perform { [self] in attemptIfAwaited() }
-        }
-    }
-
-    /// A client that has given up may have undone its request since, as by bringing a deleted topic back. On
-    /// the client's lane.
-    private func attemptIfAwaited() {
-        if context.connection.isClosed { return }
-        context.broker.controller.perform { [self] host in
-            guard let host else { return giveUp() }
-            attempt(host)
+            // A client that has given up may have undone its request since, as by bringing a topic back.
+            context.core.lane.perform { [self] in if !context.connection.isClosed { start() } }
         }
     }
 
