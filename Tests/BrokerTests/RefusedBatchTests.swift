@@ -120,7 +120,11 @@ struct RefusedBatchTests {
     @Test("is not appended by a late request on another connection")
     func lateRequest() throws {
         #expect(try produce(2) == [.notEnoughReplicas])
-        #expect(try produce(2, on: BrokerClient(port: port)) == [.notEnoughReplicas])
+        for unrelated in stride(from: Int32(100), to: 200, by: 5) {
+            #expect(try produce(2, on: BrokerClient(port: port)) == [.notEnoughReplicas])
+            // Another request releases the closed connection, so that the next one may get its memory.
+            #expect(try produce(unrelated) == [.notEnoughReplicas])
+        }
         #expect(try produce(0, 2).allSatisfy { $0 == ErrorCode.none })
     }
 

@@ -62,6 +62,9 @@ public final class Connection: @unchecked Sendable {
     var phase: Phase
     private var channel: ChannelID?
     var tableIndex = -1
+    /// No other connection of these lanes has this number, unlike the object's address, which a later one
+    /// may get. It changes when the connection moves to another lane.
+    public internal(set) var number: UInt64 = 0
     public internal(set) var peerKind: PeerKind
 
     // The state for receiving, which Connection+Receiving.swift uses.

@@ -6,10 +6,13 @@ struct ConnectionTable {
     /// When the connections are next checked for time-outs; nil if no check is scheduled.
     private(set) var sweepDeadline: UInt64?
     private var sweepTimer: TimerID?
+    private var addedCount: UInt64 = 0
 
     var count: Int { all.count }
 
     mutating func add(_ connection: Connection) {
+        addedCount += 1
+        connection.number = UInt64(connection.lane.index) << 48 | addedCount
         connection.tableIndex = all.count
         all.append(connection)
     }

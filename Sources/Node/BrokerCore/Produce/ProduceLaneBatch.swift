@@ -201,7 +201,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         var answer = ProduceAnswer(error, in: records)
         var followsGap = answer.error == .outOfOrderSequenceNumber
         if case .log(_, .producer(.unknownPredecessor)) = error, let batch = parts[index].sequences {
-            refused.noteBeginning(batch, of: parts[index].partition, on: produce.options.connection)
+            refused.noteBeginning(batch, of: parts[index].partition, on: produce.options.connectionNumber)
             followsGap = true
         }
         if followsGap, let earlier = parts[index].errorBefore, RefusedBatches.passesOn(earlier) {
@@ -243,7 +243,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     private func mayFollowGap(_ index: Int, _ leader: LeaderReplica) -> Bool {
         if !refused.isEmpty, let batch = parts[index].sequences {
             let isRetry = refused.takeBeginning(
-                batch, of: parts[index].partition, on: produce.options.connection)
+                batch, of: parts[index].partition, on: produce.options.connectionNumber)
             parts[index].errorBefore = refused.takeError(before: batch, of: parts[index].partition)
             if parts[index].errorBefore != nil { return false }
             if isRetry { return true }

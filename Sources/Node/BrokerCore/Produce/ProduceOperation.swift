@@ -59,7 +59,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                 transactionalID: request.transactionalID ?? "",
                 isBulk: context.byteCount >= BulkProducer.bulkByteCount
                     && (acks != .all || Self.hasRoomInWindow(context.connection)),
-                rack: context.callerRack().number, connection: ObjectIdentifier(context.connection)))
+                rack: context.callerRack().number, connectionNumber: context.connection.number))
         if service.relayed.isActive {
             service.relayed.noteRequest(
                 context, partCount: request.batches.count,

@@ -15,7 +15,7 @@ struct ProduceOptions: Sendable {
     /// The producer's rack.
     var rack = RackNumber.unknown
     /// Tells a retry from a late request on a connection that the producer has given up.
-    var connection: ObjectIdentifier?
+    var connectionNumber: UInt64 = 0
 }
 
 /// A batch of a produce request, on its way to its partition, and what became of it.

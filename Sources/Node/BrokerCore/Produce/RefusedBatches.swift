@@ -77,7 +77,7 @@ final class RefusedBatches {
     private var errors = Table<ErrorCode>() { didSet { noteChange() } }
     /// The connections on which batches were refused as the first of an unknown producer, by their first
     /// sequence number.
-    private var beginnings = Table<ObjectIdentifier>() { didSet { noteChange() } }
+    private var beginnings = Table<UInt64>() { didSet { noteChange() } }
     /// Stored, so that an append need not load the tables.
     private(set) var isEmpty = true
     private var hasTimer = false
@@ -116,18 +116,14 @@ final class RefusedBatches {
     }
 
     /// Records that the log has refused a batch as the first of an unknown producer.
-    func noteBeginning(
-        _ batch: BatchSequences, of partition: TopicPartition, on connection: ObjectIdentifier?
-    ) {
-        if let connection { beginnings.set(connection, for: Key(partition, batch, batch.first)) }
+    func noteBeginning(_ batch: BatchSequences, of partition: TopicPartition, on connection: UInt64) {
+        beginnings.set(connection, for: Key(partition, batch, batch.first))
     }
 
     /// Returns and forgets whether the log has refused this batch as the first of an unknown producer. On
     /// another connection the batch may have been sent before the producer heard of any failure.
-    func takeBeginning(
-        _ batch: BatchSequences, of partition: TopicPartition, on connection: ObjectIdentifier?
-    ) -> Bool {
-        beginnings.take(Key(partition, batch, batch.first)).map { $0 == connection } ?? false
+    func takeBeginning(_ batch: BatchSequences, of partition: TopicPartition, on connection: UInt64) -> Bool {
+        beginnings.take(Key(partition, batch, batch.first)) == connection
     }
 
     private func noteChange() {
