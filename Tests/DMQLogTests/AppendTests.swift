@@ -147,6 +147,8 @@ struct AppendTests {
     func releasing() async throws {
         let (pause, isSlow) = (Pause(), Locked(false))
         disk.beforeOperation = { _, _ in if isSlow.withLock({ $0 }) { pause.wait(nanoseconds: .max) } }
+        // The paused thread may hold the disk's lock, for which a later mount would wait.
+        let next = disk.platform(seed: 1)
         let status: Waiters<LogStatus>
         do {
             let log = try await disk.openLog()
@@ -156,7 +158,7 @@ struct AppendTests {
             withExtendedLifetime(log) {}
         }
         #expect(status.state.phase == .open)
-        async let reopened = disk.openLog()
+        async let reopened = DurableLog(folder: SimulatedDisk.logFolder, options: LogOptions(), on: next)
         await yield { status.count > 0 }
         pause.end()
         #expect(try await reopened.offsets == 0..<1)

@@ -24,7 +24,7 @@ extension SimulatedDisk {
         try await DurableLog.acceptLoss(in: Self.logFolder, on: platform(seed: 1))
     }
 
-    private func platform(seed: UInt64) -> LogPlatform {
+    func platform(seed: UInt64) -> LogPlatform {
         let process = mount()
         return LogPlatform(fileSystem: process, clock: clock) { SimulatedAppendQueue(process, seed: seed) }
     }
