@@ -205,6 +205,21 @@ struct SetAsideTests {
         #expect(sizes == [[40, 40], [40], [15], [0]] && node.directory.strays.known[0].isLoss)
     }
 
+    @Test("a loss stays reported while its folder cannot be read", arguments: [false, true])
+    func unreadableFolder(wasListed: Bool) throws {
+        let node = try ReplicaFixture(count: 25)
+        try node.log.truncate(to: Offset(7), because: .shorterLeader)
+        let strays = node.directory.strays
+        if wasListed { strays.list() }
+        // The log directory itself can still be listed.
+        node.disk.install(
+            DiskFaultPlan([DiskFault([.list], trigger: .from(2), effect: .fail(.tooManyOpenFiles))]))
+        strays.list()
+        #expect(strays.known.count + strays.unlistedLosses.count == 1 && strays.isOutdated)
+        node.disk.liftFaults()
+        #expect(folders(in: node.directory).map(\.isLoss) == [true] && strays.unlistedLosses.isEmpty)
+    }
+
     @Test("an adopted directory has no damage at the ends of its logs, and claims no clean shutdown")
     func adoption() throws {
         let node = try ReplicaFixture(count: 35)

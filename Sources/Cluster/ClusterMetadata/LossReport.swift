@@ -2,8 +2,8 @@
 // is a ConfigRecord with resource type 116, which Kafka does not use, and which earlier dmq releases keep
 // without reading it.
 //
-//   resourceName   name                                    value
-//   node ID        DIRECTORY-ID/TOPIC-ID/TOPIC/PARTITION   "open"
+//   resourceName   name                                              value
+//   node ID        DIRECTORY-ID/TOPIC-ID/TOPIC/PARTITION/FOLDER-ID   "open"
 
 internal import Base
 internal import KafkaProtocol
@@ -16,28 +16,35 @@ public struct LossReport: Hashable, Sendable {
     /// `none` for a report that belongs to no topic, such as that of a journal.
     public let topicID: TopicID
     public let partition: TopicPartition
+    /// Tells the report's folder from the others of its log directory.
+    public let folderID: UniqueID
 
     /// Nodes that make notes and take reports over register with this feature.
     public static let feature = "dmq.loss.notes"
     fileprivate static let resourceType: Int8 = 116
 
-    public init(nodeID: Int32, directoryID: DirectoryID, topicID: TopicID, partition: TopicPartition) {
-        (self.nodeID, self.directoryID) = (nodeID, directoryID)
+    public init(
+        nodeID: Int32, directoryID: DirectoryID, topicID: TopicID, partition: TopicPartition,
+        folderID: UniqueID
+    ) {
+        (self.nodeID, self.directoryID, self.folderID) = (nodeID, directoryID, folderID)
         (self.topicID, self.partition) = (topicID, partition)
     }
 
     fileprivate init?(nodeID: Int32, name: String) {
         let parts = name.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
-        guard parts.count == 4, let directoryID = DirectoryID(parts[0]), let topicID = TopicID(parts[1]),
-            let number = Int32(parts[3])
+        guard parts.count == 5, let directoryID = DirectoryID(parts[0]), let topicID = TopicID(parts[1]),
+            let number = Int32(parts[3]), let folderID = UniqueID(parts[4])
         else { return nil }
         self.init(
             nodeID: nodeID, directoryID: directoryID, topicID: topicID,
-            partition: TopicPartition(topic: parts[2], partition: number))
+            partition: TopicPartition(topic: parts[2], partition: number), folderID: folderID)
     }
 
     /// Tells the report from the others of its broker.
-    public var name: String { "\(directoryID)/\(topicID)/\(partition.topic)/\(partition.partition)" }
+    public var name: String {
+        "\(directoryID)/\(topicID)/\(partition.topic)/\(partition.partition)/\(folderID)"
+    }
 
     /// The record that makes the note, or removes it.
     public func record(isOpen: Bool) -> MetadataRecord {

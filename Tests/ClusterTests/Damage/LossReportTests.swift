@@ -27,6 +27,19 @@ struct LossReportTests {
         return partitions
     }
 
+    private func discard(_ folder: SetAsideResponse.Folder, _ cluster: ScriptedCluster) throws {
+        let request = SetAsideRequest(operation: SetAsideOperation.discard.rawValue, path: folder.path)
+        _ = try cluster.site.call(request, 0, of: 2) { $0.body.errorCode == .none ? true : nil }
+    }
+
+    private func reportTwice(_ cluster: ScriptedCluster) throws -> [SetAsideResponse.Folder] {
+        let partition = try report(cluster)[0]
+        try cluster.log(partition, on: 2).directory.recordLoss(
+            .staleLeader, of: partition, topicID: cluster.simulation.metadata.topics["orders"]?.id)
+        cluster.simulation.run(milliseconds: 2500)
+        return try losses(cluster, on: 2)
+    }
+
     private func replaceDisk(_ cluster: ScriptedCluster) throws {
         try cluster.stop(2)
         let server = cluster.simulation.machine(2)
@@ -46,13 +59,45 @@ struct LossReportTests {
                 #expect(try losses(cluster, on: 2).map(\.reason) == partitions.map { _ in "earlier-loss" })
                 #expect(cluster.simulation.metadata.lossReports(of: 2).count == 3)
             }
-            for folder in try losses(cluster, on: 2) {
-                let request = SetAsideRequest(
-                    operation: SetAsideOperation.discard.rawValue, path: folder.path)
-                _ = try cluster.site.call(request, 0, of: 2) { $0.body.errorCode == .none ? true : nil }
-            }
+            for folder in try losses(cluster, on: 2) { try discard(folder, cluster) }
             try cluster.wait("the notes go") { cluster.simulation.metadata.lossReporters.isEmpty }
             try replaceDisk(cluster)
+            #expect(try losses(cluster, on: 2).isEmpty)
+        }
+    }
+
+    @Test("the second loss of a partition outlives a disk that fails right after the first is discarded")
+    func twoLosses() throws {
+        try ScriptedCluster.run { cluster in
+            try discard(try reportTwice(cluster)[0], cluster)
+            #expect(cluster.simulation.metadata.lossReports(of: 2).count == 1)
+            try replaceDisk(cluster)
+            try cluster.wait("the report is back") {
+                try losses(cluster, on: 2).map(\.reason) == ["earlier-loss"]
+            }
+        }
+    }
+
+    @Test("a report is back after its folder was deleted under the broker", arguments: [1, 2])
+    func deletedFolder(count: Int) throws {
+        try ScriptedCluster.run { cluster in
+            for folder in try reportTwice(cluster).prefix(count) {
+                cluster.simulation.machine(2).disk.erase(folder.path)
+            }
+            let expected = Array(["stale-leader", "earlier-loss"].suffix(3 - count))
+            try cluster.wait("the report is back") { try losses(cluster, on: 2).map(\.reason) == expected }
+        }
+    }
+
+    @Test("a loss whose records have come back stays ended if its broker stops at once")
+    func clearedLoss() throws {
+        try ScriptedCluster.run { cluster in
+            let strays = try cluster.log(report(cluster)[0], on: 2).directory.strays
+            strays.clearLoss(of: try #require(strays.known.first))
+            try cluster.stop(2)
+            #expect(cluster.simulation.metadata.lossReporters == [2])
+            try cluster.startAll()
+            try cluster.wait("the note goes") { cluster.simulation.metadata.lossReporters.isEmpty }
             #expect(try losses(cluster, on: 2).isEmpty)
         }
     }

@@ -66,7 +66,7 @@ public struct RegisterLossesRequest: RequestMessage {
 
     /// What `changes` holds.
     public struct Change: WireStructure {
-        public static let minimumByteCount = 43
+        public static let minimumByteCount = 59
 
         /// In all versions.
         public var isOpen: Bool
@@ -86,6 +86,9 @@ public struct RegisterLossesRequest: RequestMessage {
         /// In all versions.
         public var partitionIndex: Int32
 
+        /// In all versions.
+        public var folderID: UniqueID
+
         /// Tagged fields that this code does not know, by rising tags.
         public var unknownTaggedFields: [UnknownTaggedField] = []
 
@@ -95,7 +98,8 @@ public struct RegisterLossesRequest: RequestMessage {
             directoryID: DirectoryID = DirectoryID(.zero),
             topic: String = "",
             topicID: TopicID = TopicID(.zero),
-            partitionIndex: Int32 = 0
+            partitionIndex: Int32 = 0,
+            folderID: UniqueID = .zero
         ) {
             self.isOpen = isOpen
             self.nodeID = nodeID
@@ -103,6 +107,7 @@ public struct RegisterLossesRequest: RequestMessage {
             self.topic = topic
             self.topicID = topicID
             self.partitionIndex = partitionIndex
+            self.folderID = folderID
         }
 
         @_optimize(none)
@@ -114,6 +119,7 @@ public struct RegisterLossesRequest: RequestMessage {
             topic = try reader.string("topic")
             topicID = TopicID(try reader.uuid("topicID"))
             partitionIndex = try reader.int32("partitionIndex")
+            folderID = try reader.uuid("folderID")
             unknownTaggedFields = try reader.taggedFields()
         }
 
@@ -125,6 +131,7 @@ public struct RegisterLossesRequest: RequestMessage {
             try writer.string(topic, "topic")
             writer.uuid(topicID.rawValue)
             writer.int32(partitionIndex)
+            writer.uuid(folderID)
             try writer.taggedFields(unknownTaggedFields)
         }
     }

@@ -9,12 +9,26 @@ internal import RecordFormat
 /// | note | folder | result |
 /// | --- | --- | --- |
 /// | none | of a loss that no copy makes up for | the note is made |
-/// | of this broker | was seen to go, or is no loss any more | the note is removed |
+/// | of this broker | was removed by this process, or is no loss any more | the note is removed |
 /// | of this broker | is missing, as on an empty or older volume | a new folder takes over |
 /// | of a broker that has left | | a new folder takes over, on the heir |
 package struct LossRegister: Sendable {
     typealias Change = (report: LossReport, isOpen: Bool)
     private typealias Loss = (report: LossReport, folder: StrayFolder)
+
+    /// Where a report lies. Its topic is left out, because the folder's topic ID may be unreadable.
+    private struct Place: Hashable {
+        let directoryID: DirectoryID
+        let folderID: UniqueID
+
+        init(of report: LossReport) { (directoryID, folderID) = (report.directoryID, report.folderID) }
+    }
+
+    /// The losses in the online directories at one moment.
+    private struct Folders {
+        var unlisted: [(partition: TopicPartition, reason: RemovalReason)]
+        var losses: [Loss]
+    }
 
     /// The most changes in one request; the rest goes with the next.
     static let batchCount = 1000
@@ -32,22 +46,28 @@ package struct LossRegister: Sendable {
     }
 
     /// Call it at the start, so that health knows these reports from its first moment.
-    package func takeOverMissingReports() { _ = takeOver(unheldNotes(losses).missing) { true } }
+    package func takeOverMissingReports() {
+        guard image.lossReporters.contains(nodeID) else { return }
+        let folders = readFolders()
+        _ = takeOver(unheldNotes(folders.losses).missing, beside: folders) { true }
+    }
 
     /// - Parameters:
     ///   - takenOver: the notes for which a new folder was seen. That may be discarded before they are
     ///     removed, and must not come back then.
     ///   - goesOn: is called before each new folder; false cancels the rest.
     func changes(takenOver: inout Set<LossReport>, goesOn: () -> Bool) -> [Change] {
-        var (ended, orphans) = unheldNotes(losses)
+        let folders = readFolders()
+        var (ended, orphans) = unheldNotes(folders.losses)
         if isHeir { orphans += image.absentLossReporters.flatMap(image.lossReports).filter(isLeftBehind) }
         takenOver.formIntersection(orphans)
-        takenOver.formUnion(takeOver(orphans.filter { !takenOver.contains($0) }, goesOn: goesOn))
-        var held: Set<LossReport> = []
-        let final = losses.filter { isFinal($0.folder) && held.insert($0.report).inserted }.map(\.report)
-        ended += orphans.filter { takenOver.contains($0) && !held.contains($0) }
+        let waiting = orphans.filter { !takenOver.contains($0) }
+        takenOver.formUnion(takeOver(waiting, beside: folders, goesOn: goesOn))
+        ended += orphans.filter(takenOver.contains)
+        let noted = Set(image.lossReports(of: nodeID).map(Place.init))
+        let new = folders.losses.filter { !noted.contains(Place(of: $0.report)) && isFinal($0.folder) }
         // No note may go before the one that replaces it is made.
-        let opened: [Change] = final.filter { !image.isOpen($0) }.map { ($0, true) }
+        let opened: [Change] = new.map { ($0.report, true) }
         return Array((opened + ended.map { ($0, false) }).prefix(Self.batchCount))
     }
 
@@ -58,30 +78,35 @@ package struct LossRegister: Sendable {
         guard let name, let directoryID = opened.properties.directoryID else { return nil }
         return LossReport(
             nodeID: nodeID, directoryID: directoryID, topicID: folder.topicID ?? .none,
-            partition: TopicPartition(topic: name, partition: folder.partition.partition))
+            partition: TopicPartition(topic: name, partition: folder.partition.partition),
+            folderID: folder.number)
     }
 
-    private var losses: [Loss] {
-        store.onlineDirectories.flatMap { opened in
+    private func readFolders() -> Folders {
+        let online = store.onlineDirectories
+        // A folder leaves this list when it becomes known, so the order of the two questions matters.
+        let unlisted = online.flatMap(\.directory.strays.unlistedLosses)
+        let losses = online.flatMap { opened in
             opened.directory.strays.known.filter(\.isLoss).compactMap { folder -> Loss? in
                 note(of: folder, in: opened).map { ($0, folder) }
             }
         }
+        return Folders(unlisted: unlisted, losses: losses)
     }
 
     /// This broker's notes without a folder. Those that may be of a failed directory wait for its return.
     private func unheldNotes(_ losses: [Loss]) -> (ended: [LossReport], missing: [LossReport]) {
         let online = store.onlineDirectories
-        let (held, ids) = (Set(losses.map(\.report)), online.compactMap(\.properties.directoryID))
+        let (held, ids) = (Set(losses.map { Place(of: $0.report) }), online.map(\.properties.directoryID))
         let unheld = image.lossReports(of: nodeID).filter {
-            !held.contains($0) && (store.areAllDirectoriesOnline || ids.contains($0.directoryID))
+            !held.contains(Place(of: $0)) && (store.areAllDirectoriesOnline || ids.contains($0.directoryID))
         }
         if unheld.isEmpty { return ([], []) }
-        let ended = Set(
-            online.flatMap { opened in
-                opened.directory.strays.endedLosses.compactMap { note(of: $0, in: opened) }
-            })
-        return (unheld.filter(ended.contains), unheld.filter { !ended.contains($0) })
+        let ended = online.map(\.directory.strays.endedLosses)
+        func hasEnded(_ note: LossReport) -> Bool {
+            ids.firstIndex(of: note.directoryID).map { ended[$0].contains(note.folderID) } ?? false
+        }
+        return (unheld.filter(hasEnded), unheld.filter { !hasEnded($0) })
     }
 
     /// Whether the loss would remain without this disk.
@@ -99,15 +124,15 @@ package struct LossRegister: Sendable {
 
     /// Makes a folder for each partition that has none yet. A directory that fails gets no further one.
     /// - Returns: the notes that may go, because their folder is listed or their topic is deleted.
-    private func takeOver(_ notes: [LossReport], goesOn: () -> Bool) -> [LossReport] {
+    private func takeOver(_ notes: [LossReport], beside folders: Folders, goesOn: () -> Bool)
+        -> [LossReport]
+    {
         if notes.isEmpty { return [] }
         var directories = store.partitionDirectories.map(\.directory).filter { $0.failure == nil }[...]
-        // A folder leaves this list when it becomes known, so the order of the two questions matters.
-        let unlisted = store.onlineDirectories.flatMap(\.directory.strays.unlistedLosses)
-        var begun = Set(unlisted.filter { $0.reason == Self.reason(for: $0.partition) }.map(\.partition))
-        let listed = Set(
-            losses.filter { $0.folder.reason == Self.reason(for: $0.report.partition) }.map(
-                \.report.partition))
+        let new = folders.unlisted.filter { $0.reason == Self.reason(for: $0.partition) }
+        let old = folders.losses.filter { $0.folder.reason == Self.reason(for: $0.report.partition) }
+        var begun = Set(new.map(\.partition))
+        let listed = Set(old.map(\.report.partition))
         var done: [LossReport] = []
         for note in notes {
             let (partition, topicID): (TopicPartition, TopicID?) = (

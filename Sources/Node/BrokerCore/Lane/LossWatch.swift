@@ -56,10 +56,12 @@ package final class LossWatch: NodeWatch, @unchecked Sendable {
     func confirm(_ folder: StrayFolder) { if confirmedLosses.insert(folder.path).inserted { compare() } }
 
     private func compare() {
-        guard let path = core.logs.store.onlineDirectories.first?.directory.path else { return }
+        let directories = core.logs.store.onlineDirectories.map(\.directory)
+        guard let path = directories.first?.path else { return }
         isDue = takenOver == nil
         guard let earlier = takenOver.take() else { return }
         tickCount = 0
+        confirmedLosses = confirmedLosses.filter { path in directories.contains { $0.strays[path] != nil } }
         var register = LossRegister(core.logs.store, core.metadata, nodeID: core.nodeID)
         (register.isHeir, register.confirmedLosses) = (isHeir, confirmedLosses)
         core.coldReads.run(.strays(in: path)) { [register] rest -> (Set<LossReport>, [LossRegister.Change]) in

@@ -33,7 +33,7 @@ package struct RegisterLosses: BrokerCommand {
                 .init(
                     isOpen: isOpen, nodeID: report.nodeID, directoryID: report.directoryID,
                     topic: report.partition.topic, topicID: report.topicID,
-                    partitionIndex: report.partition.partition)
+                    partitionIndex: report.partition.partition, folderID: report.folderID)
             })
     }
 
@@ -46,10 +46,7 @@ package struct RegisterLosses: BrokerCommand {
     package func decide(_ image: MetadataImage, _ context: inout DecisionContext) throws(CommandRefusal)
         -> Decision<Void>
     {
-        guard image.brokers[body.brokerID]?.epoch == body.brokerEpoch else {
-            throw CommandRefusal(
-                .staleBrokerEpoch, "broker \(body.brokerID) is not registered with that epoch")
-        }
+        _ = try RegisteredBroker.find(body.brokerID, epoch: body.brokerEpoch, image)
         guard body.changes.count <= LossRegister.batchCount else {
             throw CommandRefusal(.invalidRequest, "there are more than \(LossRegister.batchCount) changes")
         }
@@ -61,7 +58,8 @@ package struct RegisterLosses: BrokerCommand {
             else { throw CommandRefusal(.invalidRequest, "a report is malformed, or of another broker") }
             let report = LossReport(
                 nodeID: change.nodeID, directoryID: change.directoryID, topicID: change.topicID,
-                partition: TopicPartition(topic: change.topic, partition: change.partitionIndex))
+                partition: TopicPartition(topic: change.topic, partition: change.partitionIndex),
+                folderID: change.folderID)
             if image.isOpen(report) != change.isOpen { records.append(report.record(isOpen: change.isOpen)) }
         }
         return Decision((), records: records)

@@ -53,7 +53,7 @@ final class StrayKeeper {
             image: core.metadata, offset: core.metadataOffset, settings: core.settings,
             deletions: RecordedDeletions(controller), nowMilliseconds: core.clock.clusterTime().forExpiry)
         let (nodeID, images) = (core.nodeID, [facts.image, startImage.take()].compactMap(\.self))
-        core.coldReads.run(.strays(in: directory.path)) { rest -> (StrayExpiry, [StrayFolder]) in
+        core.coldReads.run(.strays(in: directory.path)) { rest -> (StrayExpiry, Bool, [StrayFolder]) in
             var expiry = earlier
             strays.list()
             strays.summarize {
@@ -65,13 +65,13 @@ final class StrayKeeper {
             }
             expiry.removeExpired(of: strays, facts)
             strays.limitSpace(percent: facts.settings[BrokerSettings.setAsidePercent])
-            return (expiry, strays.known.filter(\.isLoss))
-        } then: { [weak self] expiry, losses in
+            let losses = strays.known.filter(\.isLoss)
+            let doubtful = losses.filter { $0.mayBeCopiedAgain(facts.image, nodeID: nodeID) }
+            return (expiry, !losses.isEmpty, doubtful)
+        } then: { [weak self] expiry, hasLosses, doubtful in
             self?.expiry = expiry
-            for folder in losses where folder.mayBeCopiedAgain(facts.image, nodeID: nodeID) {
-                self?.reconsiderLoss(folder)
-            }
-            self?.lossWatch?.noteLook(hasLosses: !losses.isEmpty)
+            for folder in doubtful { self?.reconsiderLoss(folder) }
+            self?.lossWatch?.noteLook(hasLosses: hasLosses)
         }
     }
 

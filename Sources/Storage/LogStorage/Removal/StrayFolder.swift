@@ -55,8 +55,14 @@ public struct StrayFolder: Sendable {
 
     /// The reason in the name of a `-stray` folder; nil for a whole log.
     static func reason(of path: String) -> RemovalReason? {
-        let high = UInt64(digits(of: path).prefix(16), radix: 16) ?? 0
+        let high = number(of: path).high
         return high >> 32 == magic ? RemovalReason(rawValue: UInt8(truncatingIfNeeded: high >> 24)) : nil
+    }
+
+    private static func number(of path: String) -> UniqueID {
+        let digits = digits(of: path)
+        return UniqueID(
+            high: UInt64(digits.prefix(16), radix: 16) ?? 0, low: UInt64(digits.suffix(16), radix: 16) ?? 0)
     }
 
     private static func digits(of path: String) -> Substring {
@@ -83,6 +89,9 @@ public struct StrayFolder: Sendable {
         byteCount = (reason == nil ? files : recordFiles).reduce(0) { $0.addingSaturated($1.byteCount) }
         summary = reason == nil ? nil : SetAsideSummary(readingIn: path, fileSystem)
     }
+
+    /// The digits of the name, which stay the same wherever the log directory is mounted.
+    public var number: UniqueID { Self.number(of: path) }
 
     /// Eight hexadecimal digits, by which an operator chooses among the folders of a partition.
     public var id: String { Hexadecimal.padded(IndexDigest(of: Array(path.utf8)).checksum) }

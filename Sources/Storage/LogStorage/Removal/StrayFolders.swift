@@ -13,7 +13,7 @@ public final class StrayFolders: Sendable {
         var unlistedLosses: [String: (partition: TopicPartition, reason: RemovalReason)] = [:]
         /// The paths of the folders whose summary is only in memory.
         var unstored: Set<String> = []
-        var endedLosses: [StrayFolder] = []
+        var endedLosses: Set<UniqueID> = []
         var isOutdated = true
         var serial = 0
         var nameCount = 0
@@ -60,8 +60,13 @@ public final class StrayFolders: Sendable {
         state.withLock { $0.unlistedLosses }.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// The losses that this process has seen end, because their folders went or their records came back.
-    public var endedLosses: [StrayFolder] { state.withLock { $0.endedLosses } }
+    /// The numbers of the folders whose loss has ended: `remove` has removed them, or their records are back.
+    /// A folder that has merely vanished is not among them.
+    public var endedLosses: Set<UniqueID> {
+        let (ended, folders) = state.withLock { ($0.endedLosses, $0.folders) }
+        // The summaries also tell of earlier runs.
+        return ended.union(folders.values.filter { $0.reason?.isLoss == true && !$0.isLoss }.map(\.number))
+    }
 
     /// Whether a loss still waits for `list` or for `summarize`.
     public var hasUnmeasuredLoss: Bool {
@@ -122,8 +127,9 @@ public final class StrayFolders: Sendable {
         // A set-aside folder changes only through this type, so it is read once.
         let unread = paths.filter { earlier[$0]?.summary == nil && !unfinished.contains($0) }
         for path in (unread + Set(earlier.keys).subtracting(paths)).sorted() { reread(path) }
-        // Their removal may have failed before it made a folder.
-        state.withLock { for path in filled { $0.unlistedLosses[path] = nil } }
+        // Their removal has failed before it made a folder.
+        let unmade = Set(filled).subtracting(paths)
+        state.withLock { for path in unmade { $0.unlistedLosses[path] = nil } }
         return known
     }
 
@@ -133,10 +139,18 @@ public final class StrayFolders: Sendable {
 
     private func reread(_ path: String) {
         let folder = StrayFolder(at: path, fileSystem)
-        state.withLock { state in
-            if folder == nil, let gone = state.folders[path], gone.isLoss { state.endedLosses.append(gone) }
-            (state.folders[path], state.unlistedLosses[path]) = (folder, nil)
-        }
+        // An error, such as a lack of descriptors, must not end a report. The next `list` tries again.
+        if folder == nil, StrayFolder.reason(of: path) != nil, mayExist(path) { return noteAdded() }
+        state.withLock { ($0.folders[path], $0.unlistedLosses[path]) = (folder, nil) }
+    }
+
+    private func mayExist(_ path: String) -> Bool {
+        do { return try fileSystem.attributes(of: path) != nil } catch { return true }
+    }
+
+    /// Call it before the report goes, so that no other thread finds it neither open nor ended.
+    private func endLoss(of folder: StrayFolder) {
+        if folder.isLoss { state.withLock { _ = $0.endedLosses.insert(folder.number) } }
     }
 
     /// Syncs the new set-aside folders, and writes their summaries. A later call repeats what has failed.
@@ -172,7 +186,7 @@ public final class StrayFolders: Sendable {
     public func clearLoss(of folder: StrayFolder) {
         guard var summary = folder.summary else { return }
         summary.isLoss = false
-        state.withLock { $0.endedLosses.append(folder) }
+        endLoss(of: folder)
         store(summary, in: folder)
     }
 
@@ -225,6 +239,7 @@ public final class StrayFolders: Sendable {
     /// Removes a folder with its files, durably.
     /// - Parameter cause: half a sentence for the log.
     public func remove(_ folder: StrayFolder, because cause: String) throws {
+        endLoss(of: folder)
         let failure = change(folder) {
             let names = try fileSystem.openDirectory(directory.path)
             try removal(of: folder).removeFolder()
