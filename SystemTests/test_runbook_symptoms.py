@@ -77,6 +77,8 @@ def test_records_that_a_short_retention_has_removed_are_restored_beside_their_to
     folder = system.new_path("backup")
     cluster.dmq("backup", folder)
     cluster.dmq("config", "set", "--topic", "events", "retention.ms=1")
+    # The command fails if retention overtakes it, which can happen until the last segment has gone.
+    eventually(lambda: not cluster.dmq("consume", "events", "--exit", status=None))
 
     def lacks_records():
         return count(cluster) == count(cluster, "events-restored") == 0
