@@ -121,6 +121,18 @@ struct MovingPartitionTests {
         return found.withLock { $0 }
     }
 
+    /// A move that finds the log busy looks again by a timer, which never fires while the clock stands still.
+    private func waitUntilMovable(_ partition: TopicPartition, _ node: TestNode) {
+        let isMovable = Locked(false)
+        while !isMovable.withLock({ $0 }) {
+            node.node.lanes.performAndWait { lane in
+                let logs = lane.core.logs
+                guard logs[partition] != nil, logs.isAtRest(partition) else { return }
+                isMovable.withLock { $0 = logs.prepareToLeaveLane(partition, cleaner: lane.core.cleaner) }
+            }
+        }
+    }
+
     @Test("under load no record is refused, lost, repeated or reordered, and the node stops in the middle")
     func load() throws {
         let settings = [
@@ -174,6 +186,7 @@ struct MovingPartitionTests {
         try client.metadata(["events"])
         let consumer = try Consumer(node, partitionCount: 1, hasSession: hasSession)
         for round in 1...4 as ClosedRange<Int64> {
+            waitUntilMovable(Self.partition, node)
             let target = (try #require(lanes(with: Self.partition, node).first) + 1) % 3
             try consumer.ask()
             // A second request lets the fetch begin to wait, in most runs.
