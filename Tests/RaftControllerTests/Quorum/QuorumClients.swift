@@ -20,6 +20,10 @@ final class QuorumClients {
         if isResting || !generator.chance(1, in: 10) { return }
         let controller = process.controller
         guard let broker = controller.image.brokers[Self.brokerID] else { return register(controller) }
+        // Like a real broker of a quorum, this one is unfenced only after its registration is committed.
+        if broker.isFenced {
+            return controller.submit(BrokerHeartbeat(brokerID: broker.id, brokerEpoch: broker.epoch)) { _ in }
+        }
         switch generator.next() % 6 {
         case 0: delete(controller, promises)
         case 1:
@@ -39,7 +43,7 @@ final class QuorumClients {
             RegisterBroker(
                 brokerID: Self.brokerID, incarnationID: UniqueID(high: 1, low: 99),
                 endpoints: [NodeEndpoint(name: "PLAINTEXT", host: "localhost", port: 9092)],
-                directories: [DirectoryID(UniqueID(high: 1000, low: 1))], isAlive: true,
+                directories: [DirectoryID(UniqueID(high: 1000, low: 1))], isAlive: false,
                 wasShutDownCleanly: false)
         ) { _ in }
     }

@@ -45,7 +45,11 @@ struct SecondHistoryTests {
 
     @Test("a snapshot of an earlier release gets its elections from the log")
     func earlierSnapshot() throws {
-        let simulation = try history(seed: 1, elections: 1, without: [])
+        // The election must be so recent that the log has not been trimmed beyond it.
+        let simulation = try history(seed: 1, elections: 0, without: [])
+        try #require(simulation.active).kill()
+        try simulation.run(atMost: 10_000) { simulation.active != nil }
+        try simulation.run(50)
         let node = try #require(simulation.active)
         let before = try #require(node.process?.controller)
         let (known, end) = (
