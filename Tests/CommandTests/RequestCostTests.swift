@@ -12,9 +12,6 @@ struct RequestCostTests {
             "produce": 270, "fetch": 330, "both": 650, "both, session": 665,
         ]
 
-        /// What an idle node's timers allocate in a second, above all to measure the free space of its disk.
-        private static let timerAllocationRate = 30.0
-
         /// Runs the benchmark, and checks its allocations.
         /// - Parameter tailAllowance: further allocations for each small append to a partition.
         private func costs(_ options: [String] = [], tailAllowance: Double = 0) throws -> [NSDictionary] {
@@ -27,11 +24,9 @@ struct RequestCostTests {
                 // The kernel may evict stored batches once they are synced, and loading them allocates.
                 let isStored = cost["request"] as? String == "fetch" && cost["batch"] as? String != "1 record"
                 if isStored && options.contains("synced") { continue }
-                // Six large batches fill a buffer, and the next buffer has an object.
+                // Six large batches fill a buffer, and the next buffer has an object. The rest is for timers.
                 let fillsBuffer = cost["batch"] as? String != "1 record" && cost["partitions"] as? Int == 6
-                // The share of timers grows with the time that a request takes, as with slow syncs.
-                let timers = Self.timerAllocationRate * (try #require(cost["seconds"] as? Double))
-                var limit = (fillsBuffer ? 1 : 0) + max(timers, 0.5)
+                var limit = fillsBuffer ? 1.5 : 0.5
                 if cost["batch"] as? String == "1 record" && cost["request"] as? String != "fetch" {
                     limit += tailAllowance * Double(try #require(cost["partitions"] as? Int))
                 }
@@ -53,8 +48,7 @@ struct RequestCostTests {
         }
 
         /// A tail takes a new buffer when it grows and after each pause, so the count depends on the
-        /// machine's speed. One allocation for each append still exceeds the limit, unless a request takes
-        /// more than 30 ms.
+        /// machine's speed. One allocation for each request or each append still exceeds the limit.
         @Test("with the defaults, syncs and tails, only the buffers of tails are allocated")
         func defaults() throws { _ = try costs(["--durability", "synced"], tailAllowance: 0.25) }
 

@@ -1,5 +1,4 @@
 internal import CommandLineKit
-internal import SystemIO
 internal import TextFormats
 
 /// `dmq-bench broker requests`: what a request costs the server in user space. Other load on the machine
@@ -14,7 +13,6 @@ struct RequestCostCommand {
     private struct Series {
         let cost: CallProfile
         let count: Int
-        let seconds: Double
 
         var allocationsPerRequest: Double { Double(cost.allocations) / Double(count) }
     }
@@ -64,7 +62,7 @@ struct RequestCostCommand {
                 for (name, request) in kinds {
                     try server.pinRecords(of: topic, partitionCount: partitionCount)
                     let series = try measure(server, count: count, request)
-                    show(name, shape.name, partitionCount, series, &table)
+                    show(name, shape.name, partitionCount, series.cost, of: series.count, &table)
                 }
             }
         }
@@ -77,30 +75,26 @@ struct RequestCostCommand {
     private func measure(_ server: ProfiledServer, count: Int, _ request: () throws -> Void) throws -> Series
     {
         func series(of count: Int) throws -> Series {
-            let clock = SystemClock()
-            let start = clock.monotonicNanoseconds()
             for _ in 0..<count { try request() }
-            let cost = try server.takeProfile()
-            return Series(
-                cost: cost, count: count, seconds: Double(clock.monotonicNanoseconds() - start) / 1e9)
+            return Series(cost: try server.takeProfile(), count: count)
         }
         _ = try series(of: Self.warmUpCount)
         var best = try series(of: count)
         // More than this in the first series shows a burst, which counts references too.
         let quietRate = 50 / Double(count)
         for _ in 0..<Self.repetitionCount where best.allocationsPerRequest > quietRate {
-            let next = try series(of: count / 4)
+            // Nearly every series meets the timers of one second, whose share must stay small.
+            let next = try series(of: count / 2)
             if next.allocationsPerRequest < best.allocationsPerRequest { best = next }
         }
         return best
     }
 
     private func show(
-        _ kind: String, _ batch: String, _ partitionCount: Int, _ series: Series,
+        _ kind: String, _ batch: String, _ partitionCount: Int, _ cost: CallProfile, of requestCount: Int,
         _ table: inout TextTable
     ) {
-        let cost = series.cost
-        func each(_ count: Int) -> Double { Double(count) / Double(series.count) }
+        func each(_ count: Int) -> Double { Double(count) / Double(requestCount) }
         if options.suite.writesJSON {
             var json = JSONText()
             json.object { json in
@@ -111,7 +105,6 @@ struct RequestCostCommand {
                 json.field("allocations", each(cost.allocations))
                 json.field("references", each(cost.references))
                 json.field("accessChecks", each(cost.accessChecks))
-                json.field("seconds", series.seconds / Double(series.count))
             }
             return print(json.text)
         }
