@@ -146,6 +146,15 @@ struct JournalVolumeTests {
         #expect(losses.isEmpty)
     }
 
+    @Test("tools that follow the link see a wrong journal", arguments: [Mistake.older, .otherJournal, .emptied])
+    func readByTools(mistake: Mistake) throws {
+        let right = try crash(with: mistake)
+        let read = { try JournalContents(at: "/data/\(right.name)", node.disk.mount()) }
+        #expect(try read().damage?.contains(right.path) == true)
+        node.disk.overwrite(right.path, with: right.bytes)
+        #expect(try read().damage == nil && read().liveFrames.count > 1)
+    }
+
     @Test("an accepted loss is reported, and a journal that returns is kept", arguments: Mistake.allCases)
     func accepts(mistake: Mistake) throws {
         let right = try crash(with: mistake)
@@ -300,10 +309,9 @@ struct JournalVolumeTests {
 
     @Test("the waits for frames count for the volume, and not for the log directory")
     func scheduler() throws {
-        let later = node.disk.clock.monotonicNanoseconds() + 1_000_000_000
-        _ = directory.journalScheduler.isShared(now: 0)
+        let counts = { (volume: directory.journalScheduler.waits.count, own: directory.scheduler.waits.count) }
+        let before = counts()
         try node.acknowledge("second")
-        #expect(directory.journalScheduler !== directory.scheduler)
-        #expect(directory.journalScheduler.isShared(now: later))
+        #expect(counts().volume > before.volume && counts().own == before.own)
     }
 }

@@ -46,6 +46,18 @@ struct RecycledFileTests {
         }
     }
 
+    @Test("do not go to a new log, whose unused first segment nothing would trim")
+    func newLog() throws {
+        let fixture = try LogFixture(recycleByteCount: 1 << 20)
+        let log = try log(fixture)
+        #expect(try log.retention.deleteOldSegments() > 2)
+        try log.retention.removeDeletedFiles()
+        let pooled = fixture.directory.recycledFiles.byteCount
+        let segment = try fixture.open(number: 1).segments.active
+        #expect(try fixture.fileSystem.attributes(of: segment.filePath)?.byteCount == 0)
+        #expect(pooled > 0 && fixture.directory.recycledFiles.byteCount == pooled)
+    }
+
     @Test("are none that a slow reader still reads, though the log has let go of them")
     func slowReader() throws {
         let fixture = try LogFixture(recycleByteCount: 1 << 20)

@@ -433,7 +433,7 @@ final class JournalSimulation {
     /// Notes what the next replay will meet.
     private func countJournalContents() throws {
         for path in journalPaths {
-            let contents = try JournalContents(reading: JournalLink.openJournal(path, disk.mount()))
+            let contents = try JournalContents(at: path, disk.mount())
             if case .link(let link) = try JournalLink.read(path, disk.mount()), link.mark.syncedSequence > 0 {
                 count("marked links")
             }

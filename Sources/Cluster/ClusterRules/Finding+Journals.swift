@@ -26,13 +26,15 @@ extension Finding {
                 + "needs them", nodes: [node])
     }
 
-    /// The journals lie on the device of log directories; nil if they do not.
-    public static func ofSharedJournalDevice(_ path: String, node: Int32, directories: [String]) -> Finding? {
-        guard !directories.isEmpty else { return nil }
+    /// The journals lie on the device of log directories or of the root directory; nil if they do not.
+    public static func ofSharedJournalDevice(
+        _ path: String, node: Int32, directories: [String], isOnRoot: Bool
+    ) -> Finding? {
+        guard !directories.isEmpty || isOnRoot else { return nil }
         return Finding(
             .journalSharesDisk, .advice, .disk,
             "the journal directory \(path) of node \(node) is on the same file system as "
-                + shortList(directories, limit: 3),
+                + (directories.isEmpty ? "the root directory" : shortList(directories, limit: 3)),
             remedy: "stop the node in order, and mount a volume there or remove dmq.journal.dir",
             nodes: [node])
     }

@@ -49,12 +49,10 @@ struct JournalDump {
     // MARK: Reading
 
     private func read() throws(DumpFailure) -> JournalContents? {
-        let file = try DumpFailure.reading { () throws(IOError) in
-            try JournalLink.openJournal(path, fileSystem)
-        }
         do throws(LogError) {
-            return try JournalContents(reading: file)
+            return try JournalContents(at: path, fileSystem)
         } catch {
+            if case .io(let cause) = error { throw .input(cause) }
             output.unreadable("\(error)")
             return nil
         }

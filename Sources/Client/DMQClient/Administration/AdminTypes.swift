@@ -169,9 +169,9 @@ public struct LogDirectoryDescription: Sendable {
         case insideAtLimit = 1
         /// On the volume of `dmq.journal.dir`.
         case apart = 2
-        /// On that volume, which is at its limit.
+        /// On the volume of `dmq.journal.dir`, which is at its limit.
         case apartAtLimit = 3
-        /// That volume has failed, hangs or is full.
+        /// The volume of `dmq.journal.dir` has failed, hangs or is full.
         case unusable = 4
     }
 

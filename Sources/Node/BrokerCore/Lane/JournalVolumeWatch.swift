@@ -36,7 +36,8 @@ package final class JournalVolumeWatch: NodeWatch, TimerHandler, @unchecked Send
         return [
             status.trouble.map { Finding.ofJournalVolume(volume.path, node: node, reason: $0) },
             Finding.ofLeftOverJournals(status.leftOverPaths, node: node),
-            Finding.ofSharedJournalDevice(volume.path, node: node, directories: status.sharingPaths),
+            Finding.ofSharedJournalDevice(
+                volume.path, node: node, directories: status.sharingPaths, isOnRoot: status.isOnRoot),
         ].compactMap(\.self)
     }
 }

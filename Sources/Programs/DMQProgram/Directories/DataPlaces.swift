@@ -117,15 +117,13 @@ struct DataPlaces {
     func checkJournal(_ given: String, beside directories: [String]) throws(SettingError) {
         let (path, paths) = (Self.resolved(given), directories.map(Self.resolved))
         // Kafka refuses a log directory with other folders than those of partitions.
-        let parts = path.split(separator: "/")
-        if let outer = paths.first(where: { parts.starts(with: $0.split(separator: "/")) }) {
+        if let outer = paths.first(where: { MountTable.isPath(path, in: $0) }) {
             throw .conflict("dmq.journal.dir lies in the log directory \(outer); choose a path outside of it")
         }
         guard let mounts = MountTable.current else { return }
         let temporary = MountTable.temporaryPoints
         func lasts(_ path: String) -> Bool {
-            mounts.points(above: path).max { $0.count < $1.count }.map { !temporary.contains($0) }
-                ?? !isInImage
+            mounts.point(of: path).map { !temporary.contains($0) } ?? !isInImage
         }
         guard !lasts(path), paths.contains(where: lasts) else { return }
         throw .conflict(
@@ -161,7 +159,7 @@ struct DataPlaces {
         guard let mounts else { return ([], []) }
         let used = paths.joined(separator: ",")
         let unused = volumes.filter { place in
-            let point = mounts.points(above: place).max { $0.count < $1.count } ?? place
+            let point = mounts.point(of: place) ?? place
             return !paths.contains { mounts.points(above: $0).contains(point) }
         }
         var unserved = unused.map {

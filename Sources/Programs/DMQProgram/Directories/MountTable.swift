@@ -46,8 +46,13 @@ struct MountTable {
     }
 
     /// The mount points at `path` and above it.
-    func points(above path: String) -> [String] {
-        let parts = path.split(separator: "/")
-        return points.filter { parts.starts(with: $0.split(separator: "/")) }
+    func points(above path: String) -> [String] { points.filter { Self.isPath(path, in: $0) } }
+
+    /// The mount point of the file system that has `path`; nil for the root.
+    func point(of path: String) -> String? { points(above: path).max { $0.count < $1.count } }
+
+    /// Whether `path` is `folder` or lies below it.
+    static func isPath(_ path: String, in folder: String) -> Bool {
+        path.split(separator: "/").starts(with: folder.split(separator: "/"))
     }
 }

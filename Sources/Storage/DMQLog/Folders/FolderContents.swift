@@ -80,8 +80,7 @@ struct FolderContents: Sendable {
 
     /// After a crash of dmq, a journal may have acknowledged records that their segments lack.
     private func refuseUnreplayedRecords(of partition: TopicPartition, inJournal journal: String) throws {
-        let contents = try JournalContents(
-            reading: JournalLink.openJournal(journal, fileSystem), keepsBytes: false)
+        let contents = try JournalContents(at: journal, fileSystem, keepsBytes: false)
         if let damage = contents.damage {
             throw DurableLogError.damaged(path: journal, position: 0, reason: damage)
         }

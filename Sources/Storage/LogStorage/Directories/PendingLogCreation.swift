@@ -98,7 +98,7 @@ extension LogRecovery {
                 return LogSegment(empty: files, now: context.now)
             }
         }
-        let files = try SegmentFiles.create(place, base, opening.configuration).files
+        let files = try SegmentFiles.create(place, base, opening.configuration)
         return LogSegment(empty: files, now: context.now)
     }
 

@@ -85,9 +85,9 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     private var space: JournalSpace
     private var chore: JournalChore?
     private var choreCount: UInt64 = 0
-    /// Both are used only on a `JournalVolume`.
     private var volumeJobs = VolumeJobs()
-    private var marks = LinkMarks()
+    /// Nil unless an open file is on a `JournalVolume`.
+    private var marks: LinkMarks?
     /// Set when the disk was too full for the removal, until `retry`.
     private var isRemovalRefused = false
     /// Set when a lane has ended with unsynced segments. No checkpoint can be relied on to end then.
@@ -292,11 +292,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     }
 
     private var isRetirementDue: Bool {
-        guard state == .open, checkpoint?.isSynced == true, checkpoint?.retiringSequence == nil else {
-            return false
-        }
-        return directory.journalFolder == nil || syncedSequence == firstLiveSequence
-            || marks.allowsRetirement(before: syncedSequence)
+        state == .open && checkpoint?.isSynced == true && checkpoint?.retiringSequence == nil
+            && marks?.isAwaited(firstLiveSequence: firstLiveSequence, syncedSequence: syncedSequence) != true
     }
 
     /// The segments have the entries of all frames before this one.
@@ -386,8 +383,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         frames.restart()
         nextSequence.store(frames.nextSequence, ordering: .relaxed)
         (firstLiveSequence, listed) = (frames.nextSequence, ListedLogs(firstSequence: frames.nextSequence))
-        (file, checkpoint, space) = (nil, nil, JournalSpace(options))
-        marks = LinkMarks()
+        (file, checkpoint, space, marks) = (nil, nil, JournalSpace(options), nil)
         demandCount = -Self.retryFactor * options.demandCount
         state = .absent
     }
@@ -402,7 +398,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             if mayRetry, state == .absent, volumeJobs.abandonedCount == 0, activeMemberCount > 0 {
                 state = .creating
             }
-            marks.isDue = true
+            marks?.isDue = true
         }
     }
 
@@ -417,11 +413,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     /// Has the logs sync their segments, and ends the journal without another call on its volume.
     private func leaveVolume(because reason: String) {
         guard let folder = directory.journalFolder, directory.failure == nil else { return }
-        if folder.noteTrouble(reason, now: runner.now) {
-            directory.logger.log(
-                .warn, "journal volume cannot be used, segments are synced instead",
-                [LogField("path", folder.path), LogField("reason", reason)])
-        }
+        folder.noteTrouble(reason, now: runner.now, directory.logger)
         change {
             if chore?.isOnOwnVolume == true, chore.take() != nil { volumeJobs.abandonedCount += 1 }
             if takesFrames { volumeJobs.abandonedCount += frames.abandon() }
@@ -445,10 +437,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         switch state {
         case .creating: return file == nil ? .create(space.nextStep) : .activate
         case .open:
-            if directory.journalFolder != nil,
-                let mark = marks.next(
-                    frames, firstLiveSequence: firstLiveSequence, syncedSequence: syncedSequence)
-            {
+            let synced = syncedSequence
+            if let mark = marks?.next(frames, firstLiveSequence: firstLiveSequence, syncedSequence: synced) {
                 return .mark(mark)
             }
             if let range = space.nextGrowth(isCheckpointing: checkpoint != nil) { return .grow(range) }
@@ -547,7 +537,9 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             case .create(let range):
                 file = done.file
                 if hasWorked, state == .creating { space.noteGrown(range) } else { drain() }
-            case .activate: if hasWorked, state == .creating { state = .open } else { drain() }
+            case .activate:
+                if directory.journalFolder != nil { marks = LinkMarks() }
+                if hasWorked, state == .creating { state = .open } else { drain() }
             case .grow(let range): if hasWorked { space.noteGrown(range) } else { space.mayGrow = false }
             case .zero(let range): space.noteWritten(range)
             case .mark(let mark): if hasWorked { marks = LinkMarks(stored: mark) } else { drain() }
@@ -568,8 +560,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             // Trouble of the volume ends only with a journal that is open, so its next try must wait.
             if let reason = directory.journalFolder?.trouble { leaveVolume(because: reason) }
             warn(error)
-        } else if done.kind == .activate, let folder = directory.journalFolder, folder.noteWorking() {
-            directory.logger.log(.info, "journal volume works again", [LogField("path", folder.path)])
+        } else if done.kind == .activate {
+            directory.journalFolder?.noteWorking(directory.logger)
         } else if done.kind == .remove, done.failure == nil, let path = done.file?.path,
             let repaired = lock.withLock({ defect.take() })
         {

@@ -66,6 +66,28 @@ public struct JournalContents {
         findGaps()
     }
 
+    /// Reads the journal at `path`, or the one to which that file links. A journal that does not match its
+    /// link counts as damaged.
+    public init(at path: String, _ fileSystem: any FileSystem, keepsBytes: Bool = true) throws(LogError) {
+        let (file, link): (any File, JournalLink?)
+        do throws(IOError) {
+            switch try JournalLink.read(path, fileSystem) {
+            case .journal: link = nil
+            case .link(let found): link = found
+            case .damagedLink: throw IOError(.read, path, .inputOutput)
+            }
+            file = try fileSystem.open(link?.journalPath ?? path, .read)
+        } catch {
+            throw .io(error)
+        }
+        try self.init(reading: file, keepsBytes: keepsBytes)
+        guard let link else { return }
+        expectDurable(through: link.mark.durableSequence)
+        damage =
+            JournalLink.mismatch(of: self, at: file.path, salt: link.salt)
+            ?? link.mark.lack(of: self, at: file.path) ?? damage
+    }
+
     /// The sequence of the newest frame; 0 if there is none.
     var lastSequence: UInt64 { frames.last?.sequence ?? 0 }
 

@@ -43,44 +43,57 @@ struct JournalReplay: Sendable {
             try JournalLink.forget(name, in: directory)
         }
         if paths.isEmpty, !names.contains(where: { $0.name == LogLayout.journalFence }) { return [:] }
-        var ends = DurableEnds()
-        // For each link, the journal that is not needed afterwards.
-        var spent: [String: String] = [:]
-        if paths.isEmpty {
+        guard !paths.isEmpty else {
             // An earlier release replays the journal, and leaves the fence.
             let stored = inventory.bytes.flatMap { InventoryFile(parsing: $0) }
             let hasEarlierReleaseRun = stored != nil && stored?.stage == nil
             if !wasShutDownCleanly, !hasEarlierReleaseRun { try reportMissingJournal() }
-        } else if wasShutDownCleanly {
-            logger.log(
-                .warn, "journals discarded: another broker has used the directory since they were written",
-                [LogField("path", directory.path)])
+            try remove([], [:])
+            return [:]
         }
-        // Release 0.3.0 has left one for each lane. No two of them have entries of the same log.
+        return try wasShutDownCleanly ? discard(paths) : replay(paths, run)
+    }
+
+    private func discard(_ paths: [String]) throws -> DurableEnds {
+        logger.log(
+            .warn, "journals discarded: another broker has used the directory since they were written",
+            [LogField("path", directory.path)])
+        try consume(paths) { path, read in
+            if try !setAsideSkipped(try? read()) { try setAsideDamaged(path) }
+        }
+        return [:]
+    }
+
+    private func replay(_ paths: [String], _ run: Run) throws -> DurableEnds {
+        var ends = DurableEnds()
+        try consume(paths) { path, read in ends.merge(try replay(path, read(), run), uniquingKeysWith: max) }
+        logger.log(
+            .info, "journals replayed",
+            [LogField("path", directory.path), LogField("partitions", ends.count)])
+        return ends
+    }
+
+    /// Passes each journal to `body`, and then removes them all. Release 0.3.0 has left one for each lane, of
+    /// which no two have entries of the same log.
+    private func consume(
+        _ paths: [String], _ body: (_ path: String, _ read: () throws -> JournalContents) throws -> Void
+    ) throws {
+        // For each link, the journal that is not needed afterwards.
+        var spent: [String: String] = [:]
         for path in paths {
             let linked = try follow(path)
             if let linked, let defect = linked.defect {
                 try giveUp(path, linked, because: defect)
-            } else if wasShutDownCleanly {
-                let file = try fileSystem.open(path, .read)
-                let contents =
-                    linked?.found?.contents ?? (try? JournalContents(reading: file, keepsBytes: false))
-                if try !setAsideSkipped(contents) { try setAsideDamaged(path) }
             } else {
-                let contents =
-                    try linked?.found?.contents
-                    ?? JournalContents(reading: fileSystem.open(path, .read), keepsBytes: false)
-                ends.merge(try replay(path, contents, run), uniquingKeysWith: max)
+                // A file that cannot be opened is not damaged, and must stop the start.
+                let file = try fileSystem.open(path, .read)
+                try body(path) {
+                    try linked?.found?.contents ?? JournalContents(reading: file, keepsBytes: false)
+                }
             }
             if linked?.isOfOtherDirectory == false { spent[path] = linked?.found?.path }
         }
-        if !paths.isEmpty, !wasShutDownCleanly {
-            logger.log(
-                .info, "journals replayed",
-                [LogField("path", directory.path), LogField("partitions", ends.count)])
-        }
         try remove(paths, spent)
-        return ends
     }
 
     /// - Returns: nil if the file is a journal itself.

@@ -97,7 +97,7 @@ struct LogRecovery {
     private mutating func addSegment(at baseOffset: Offset) throws {
         let names = try names()
         let segment = LogSegment(
-            empty: try SegmentFiles.create(place, baseOffset, opening.configuration).files, now: context.now)
+            empty: try SegmentFiles.create(place, baseOffset, opening.configuration), now: context.now)
         try segment.files.file().sync(.data)
         try names.sync()
         log.segments.append(segment)

@@ -77,7 +77,7 @@ public final class DiskScheduler: Sendable {
         noteAppend()
     }
 
-    private var waits: AppendWaits {
+    var waits: AppendWaits {
         AppendWaits(
             count: reports.waitCount.load(ordering: .relaxed),
             nanoseconds: reports.waitNanoseconds.load(ordering: .relaxed))

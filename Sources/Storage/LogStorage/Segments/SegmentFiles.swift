@@ -32,22 +32,36 @@ final class SegmentFiles {
         (self.place, self.baseOffset, self.state) = (place, baseOffset, state)
     }
 
-    /// Creates the files of a new active segment, and syncs nothing. Reuses the zeroed file of a deleted
-    /// segment if a suitable one is available.
-    /// - Returns: also the size of that file.
+    /// Creates the empty files of a new active segment, and syncs nothing.
     static func create(_ place: LogPlace, _ baseOffset: Offset, _ configuration: LogConfiguration)
+        throws(IOError) -> SegmentFiles
+    {
+        let file = try place.fileSystem.open(place.filePath(.log, baseOffset), .createOrOpen)
+        try RecordRemoval(.leftover, from: place).cutUnused(file, of: baseOffset)
+        return try create(around: file, place, baseOffset, configuration)
+    }
+
+    /// Like `create`, but reuses the zeroed file of a deleted segment if a suitable one is available.
+    /// - Returns: also the size of that file, which the log must know to trim it.
+    static func recycleOrCreate(_ place: LogPlace, _ baseOffset: Offset, _ configuration: LogConfiguration)
         throws(IOError) -> (files: SegmentFiles, allocatedByteCount: Int64)
     {
+        let path = place.filePath(.log, baseOffset)
+        guard place.directory.recycledFiles.give(to: path, segmentByteCount: configuration.segmentByteCount)
+        else { return (try create(place, baseOffset, configuration), 0) }
+        let file = try place.fileSystem.open(path, .readWrite)
+        let byteCount = try file.byteCount()
+        return (try create(around: file, place, baseOffset, configuration), byteCount)
+    }
+
+    private static func create(
+        around file: any File, _ place: LogPlace, _ baseOffset: Offset, _ configuration: LogConfiguration
+    ) throws(IOError) -> SegmentFiles {
         let files = SegmentFiles(place, baseOffset, .active)
-        let isRecycled = place.directory.recycledFiles.give(
-            to: files.path, segmentByteCount: configuration.segmentByteCount)
-        let file = try place.fileSystem.open(files.path, isRecycled ? .readWrite : .createOrOpen)
-        if !isRecycled { try RecordRemoval(.leftover, from: place).cutUnused(file, of: baseOffset) }
-        let allocatedByteCount = isRecycled ? try file.byteCount() : 0
         files.openedFile = file
         try files.createIndexes(configuration)
         try files.createTransactionIndex()
-        return (files, allocatedByteCount)
+        return files
     }
 
     /// A second object for the same files, for the thread that owns `place`.

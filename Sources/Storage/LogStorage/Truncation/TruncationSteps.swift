@@ -117,7 +117,7 @@ final class RestartStep: LogStep {
         try source.removeSegments(&removedBases, removal)
         try place.write(source.epochs)
         let names = try place.openDirectory()
-        let made = try SegmentFiles.create(place, offset, source.configuration)
+        let made = try SegmentFiles.recycleOrCreate(place, offset, source.configuration)
         try made.files.file().sync(.data)
         try snapshot?.write(sync: true)
         try names.sync()

@@ -62,7 +62,7 @@ final class RenewalStep: LogStep {
     func perform() throws {
         guard let (place, baseOffset, configuration) = target else { return }
         let names = try place.openDirectory()
-        let files = try SegmentFiles.create(place, baseOffset, configuration).files
+        let files = try SegmentFiles.create(place, baseOffset, configuration)
         try files.file().sync(.data)
         try names.sync()
         created = files

@@ -100,7 +100,7 @@ final class RollStep: LogStep {
 
     private func createSegment(_ names: any OpenDirectory) throws(IOError) -> (SegmentFiles, Int64) {
         do throws(IOError) {
-            return try SegmentFiles.create(place, baseOffset, configuration)
+            return try SegmentFiles.recycleOrCreate(place, baseOffset, configuration)
         } catch  where error.errno.meansNoSpace || error.meansNoHandle {
             // Remove the half-created files. After a truncation their base offset could lie inside another
             // segment, and recovery would take them for a segment of the log.

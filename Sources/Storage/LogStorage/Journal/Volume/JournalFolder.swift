@@ -19,7 +19,7 @@ final class JournalFolder: Sendable {
     }
 
     let path: String
-    /// That of the volume, which all its folders share.
+    /// The volume's scheduler, which all its folders share.
     let scheduler: DiskScheduler
     /// See `LogStoreConfiguration.diskTimeoutMilliseconds`.
     let timeoutNanoseconds: UInt64
@@ -80,9 +80,8 @@ final class JournalFolder: Sendable {
     /// Why the last journal was given up; nil once a new one is open.
     var trouble: String? { state.withLock { $0.trouble } }
 
-    /// - Returns: whether the volume has worked until now.
-    func noteTrouble(_ reason: String, now: UInt64) -> Bool {
-        state.withLock { state in
+    func noteTrouble(_ reason: String, now: UInt64, _ logger: Logger) {
+        let isNew = state.withLock { state in
             let wasWell = state.trouble == nil
             if wasWell, now > state.troubleTime.adding(milliseconds: 2 * Self.longestPauseMilliseconds) {
                 state.pauses.reset()
@@ -91,10 +90,16 @@ final class JournalFolder: Sendable {
             state.retryTime = now.adding(milliseconds: state.pauses.next())
             return wasWell
         }
+        guard isNew else { return }
+        logger.log(
+            .warn, "journal volume cannot be used, segments are synced instead",
+            [LogField("path", path), LogField("reason", reason)])
     }
 
     func isRetryDue(now: UInt64) -> Bool { state.withLock { $0.trouble != nil && now >= $0.retryTime } }
 
-    /// - Returns: whether there was trouble.
-    func noteWorking() -> Bool { state.withLock { $0.trouble.take() != nil } }
+    func noteWorking(_ logger: Logger) {
+        guard state.withLock({ $0.trouble.take() }) != nil else { return }
+        logger.log(.info, "journal volume works again", [LogField("path", path)])
+    }
 }

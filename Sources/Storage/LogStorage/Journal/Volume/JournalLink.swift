@@ -13,11 +13,11 @@
 
 internal import Base
 internal import RecordFormat
-public import SystemIO
+internal import SystemIO
 
 /// What a log directory knows of its journal on another volume. The salt tells that journal from all others,
 /// and the mark shows whether the two volumes are of the same time.
-public struct JournalLink {
+struct JournalLink {
     let salt: UInt64
     /// Where the journal was created.
     let journalPath: String
@@ -32,6 +32,12 @@ public struct JournalLink {
         /// The segments have the entries of all frames before this one; 0 if that is not known. A journal
         /// that has retired further frames belongs to a later state of the log directory.
         var syncedSequence: UInt64 = 0
+
+        /// Why the journal at `path` lacks frames that were durable; nil if it does not.
+        func lack(of contents: JournalContents, at path: String) -> String? {
+            guard contents.lastSequence < durableSequence else { return nil }
+            return "\(path) lacks its latest records, so it is an older copy or is damaged"
+        }
     }
 
     /// What a file with the name of a journal is.
@@ -53,15 +59,6 @@ public struct JournalLink {
     /// cannot hit a later journal.
     static func name(salt: UInt64) -> String {
         LogLayout.journalName(numbers.lowerBound + Int(salt % UInt64(numbers.count)))
-    }
-
-    /// Opens the journal at `path`, or the one to which that file links.
-    public static func openJournal(_ path: String, _ fileSystem: any FileSystem) throws(IOError) -> any File {
-        switch try read(path, fileSystem) {
-        case .journal: try fileSystem.open(path, .read)
-        case .link(let link): try fileSystem.open(link.journalPath, .read)
-        case .damagedLink: throw IOError(.read, path, .inputOutput)
-        }
     }
 
     static func read(_ path: String, _ fileSystem: any FileSystem) throws(IOError) -> Content {
@@ -104,6 +101,12 @@ public struct JournalLink {
         // The damaged mark may have been the later one.
         if isMarkDamaged { link.mark.syncedSequence = 0 }
         return .link(link)
+    }
+
+    /// Why the file at `path` cannot be the journal of a link with this salt; nil if it can.
+    static func mismatch(of contents: JournalContents, at path: String, salt: UInt64?) -> String? {
+        let matches = contents.salt != nil && contents.salt == salt ?? contents.salt
+        return matches ? nil : "\(path) is damaged, or is another journal"
     }
 
     /// The journals that a log directory with these entries has given up.

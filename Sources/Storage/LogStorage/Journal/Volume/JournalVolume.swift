@@ -14,16 +14,24 @@ public final class JournalVolume: Sendable {
         public var trouble: String?
         /// The journals that no running node uses, and that nothing shows to be unneeded.
         public var leftOverPaths: [String] = []
-        /// The log directories on the same device, which gain nothing from the volume, or the root.
+        /// The log directories on the same device, which gain nothing from the volume.
         public var sharingPaths: [String] = []
+        /// Whether the journals are on the root file system, so that their volume is probably not mounted.
+        public var isOnRoot = false
+
+        /// After how many calls of `watch` a survey is to look again. It lists every log directory.
+        fileprivate var surveyInterval: Int {
+            if trouble != nil || !leftOverPaths.isEmpty { return 3 }
+            return sharingPaths.isEmpty && !isOnRoot ? .max : 60
+        }
     }
 
     private struct State {
         var directories: [(directory: LogDirectory, folder: JournalFolder)] = []
         /// As of the last survey.
         var surveyed = Status()
-        /// The calls of `watch` until the next survey; nil if none is needed.
-        var surveyCountdown: Int? = 1
+        /// The calls of `watch` until the next survey.
+        var surveyCountdown = 1
         var readCounters: (@Sendable () -> DiskCounters)?
     }
 
@@ -37,8 +45,6 @@ public final class JournalVolume: Sendable {
 
     /// A volume with further folders is not one of journals, and is not searched to its end.
     private static let folderLimit = 1_000
-    /// A survey lists the log directories, so it is repeated only at every such call of `watch`.
-    private static let surveyInterval = 3
 
     init(path: String, _ configuration: LogStoreConfiguration, _ fileSystem: any FileSystem) {
         (self.path, self.fileSystem) = (path, fileSystem)
@@ -83,14 +89,12 @@ public final class JournalVolume: Sendable {
     /// second, on a thread that has nothing else to do: it waits for the volume.
     public func watch() {
         for folder in folders { folder.watch() }
-        let hasFindings = status != Status()
+        let interval = status.surveyInterval
         let isDue = state.withLock { state in
-            // A survey that was planned also follows the end of the trouble, and clears up after it.
-            guard let count = state.surveyCountdown ?? (hasFindings ? Self.surveyInterval : nil) else {
-                return false
-            }
-            state.surveyCountdown = count > 1 ? count - 1 : hasFindings ? Self.surveyInterval : nil
-            return count == 1
+            // A planned survey is never put off, so one also follows the end of trouble and clears up.
+            let remaining = min(state.surveyCountdown, interval) - 1
+            state.surveyCountdown = remaining > 0 ? remaining : interval
+            return remaining == 0
         }
         guard isDue else { return }
         var found = Status()
@@ -106,12 +110,8 @@ public final class JournalVolume: Sendable {
             let device = fileSystem.device(at: folder.path)
             if device != 0, device == directory.device { found.sharingPaths.append(directory.path) }
         }
-        // Probably the volume is not mounted, and its mount would hide the journals.
-        if found.sharingPaths.isEmpty, case let device = fileSystem.device(at: path), device != 0,
-            device == fileSystem.device(at: "/")
-        {
-            found.sharingPaths = ["the root directory"]
-        }
+        let device = fileSystem.device(at: path)
+        found.isOnRoot = device != 0 && device == fileSystem.device(at: "/")
         if state.withLock({ $0.readCounters == nil }) {
             let read = fileSystem.diskCounters(at: path)
             state.withLock { $0.readCounters = read }

@@ -6,16 +6,18 @@ struct LinkMarks {
     /// Set when a second has passed.
     var isDue = false
 
-    func allowsRetirement(before sequence: UInt64) -> Bool { stored.syncedSequence >= sequence }
-
+    /// Whether a checkpoint cannot retire its frames without a new mark.
     /// - Parameter syncedSequence: the segments have the entries of all frames before this one.
+    func isAwaited(firstLiveSequence: UInt64, syncedSequence: UInt64) -> Bool {
+        syncedSequence > max(firstLiveSequence, stored.syncedSequence)
+    }
+
     func next(_ frames: borrowing FrameQueue, firstLiveSequence: UInt64, syncedSequence: UInt64)
         -> JournalLink.Mark?
     {
         // The sequences of an earlier file say nothing about this one.
         let durable = frames.durableSequence >= firstLiveSequence ? frames.durableSequence : 0
-        // Without this mark, the checkpoint could not end.
-        let isAwaited = syncedSequence > firstLiveSequence && !allowsRetirement(before: syncedSequence)
+        let isAwaited = isAwaited(firstLiveSequence: firstLiveSequence, syncedSequence: syncedSequence)
         guard isAwaited || isDue && durable > stored.durableSequence else { return nil }
         return JournalLink.Mark(durableSequence: durable, syncedSequence: syncedSequence)
     }

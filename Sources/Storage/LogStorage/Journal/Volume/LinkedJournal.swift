@@ -35,9 +35,8 @@ struct LinkedJournal {
             return
         }
         let mark = link?.mark ?? JournalLink.Mark()
-        if found.contents.lastSequence < mark.durableSequence {
-            defect = "\(found.path) lacks its latest records, so it is an older copy or is damaged"
-        } else if mark.syncedSequence > 0, found.contents.firstLiveSequence > mark.syncedSequence {
+        defect = mark.lack(of: found.contents, at: found.path)
+        if defect == nil, mark.syncedSequence > 0, found.contents.firstLiveSequence > mark.syncedSequence {
             defect = "\(directory.path) is older than \(found.path), which has dropped records since"
         }
         self.found?.contents.expectDurable(through: mark.durableSequence)
@@ -53,9 +52,7 @@ struct LinkedJournal {
                 return "a running node uses \(path), so this log directory is a copy of that node's"
             }
             let contents = try JournalContents(reading: fileSystem.open(path, .read), keepsBytes: false)
-            guard let salt = contents.salt, salt == link?.salt ?? salt else {
-                return "\(path) is damaged, or is another journal"
-            }
+            if let reason = JournalLink.mismatch(of: contents, at: path, salt: link?.salt) { return reason }
             if found.map({ contents.lastSequence > $0.contents.lastSequence }) ?? true {
                 found = (path, contents)
             }
