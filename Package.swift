@@ -446,7 +446,7 @@ let layers: [[Target]] = [
                 "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "KafkaTools", "Names",
                 "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats", "Transport",
             ]),
-        executable("dmq-bench", ["BenchProgram", "CBaseline"]),
+        executable("dmq-bench", ["BenchProgram", "CBaseline", "SystemIO"]),
         library(
             "BenchProgram",
             [

@@ -20,4 +20,17 @@ struct MountCheckTests {
         #expect(missing("/var/lib/dmq") == "/var/lib/dmq" && missing("/var/lib/dmq/one") == "/var/lib/dmq")
         #expect(missing("/var/lib/dmq2") == nil && missing("/data/dmq") == nil)
     }
+
+    @Test("a shared file system is named, unless a local one is mounted in it or over it")
+    func sharedFileSystems() {
+        let table = MountTable(
+            """
+            share / 9p rw,trans=virtio 0 0
+            /dev/vdb /local ext4 rw 0 0
+            server:/ /hidden nfs4 rw 0 0
+            /dev/vdc /hidden xfs rw 0 0
+            """)
+        let warnings = DataPlaces.fileSystemWarnings(["/local/dmq", "/hidden/dmq", "/localized"], table)
+        #expect(warnings.count == 1 && warnings[0].hasPrefix("/localized is on the file system 9p"))
+    }
 }

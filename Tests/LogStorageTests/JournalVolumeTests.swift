@@ -146,7 +146,8 @@ struct JournalVolumeTests {
         #expect(losses.isEmpty)
     }
 
-    @Test("tools that follow the link see a wrong journal", arguments: [Mistake.older, .otherJournal, .emptied])
+    @Test(
+        "tools that follow the link see a wrong journal", arguments: [Mistake.older, .otherJournal, .emptied])
     func readByTools(mistake: Mistake) throws {
         let right = try crash(with: mistake)
         let read = { try JournalContents(at: "/data/\(right.name)", node.disk.mount()) }
@@ -309,7 +310,9 @@ struct JournalVolumeTests {
 
     @Test("the waits for frames count for the volume, and not for the log directory")
     func scheduler() throws {
-        let counts = { (volume: directory.journalScheduler.waits.count, own: directory.scheduler.waits.count) }
+        let counts = {
+            (volume: directory.journalScheduler.waits.count, own: directory.scheduler.waits.count)
+        }
         let before = counts()
         try node.acknowledge("second")
         #expect(counts().volume > before.volume && counts().own == before.own)

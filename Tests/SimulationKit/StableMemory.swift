@@ -11,8 +11,14 @@ internal import Glibc
 
 /// The sizes that the simulated disk works with.
 public enum DiskGeometry {
-    /// What the page cache tracks and a sync carries, in bytes.
-    public static let pageByteCount = 4096
+    /// What the page cache tracks and a sync carries, in bytes. It is the machine's page, or the multiple of
+    /// that which `DMQ_PAGE_BYTES` names.
+    public static let pageByteCount: Int = {
+        let wanted = getenv("DMQ_PAGE_BYTES").flatMap { Int(String(cString: $0)) } ?? machinePageByteCount
+        invariant(wanted > 0 && wanted % machinePageByteCount == 0, "no page can have \(wanted) bytes here")
+        return wanted
+    }()
+    fileprivate static let machinePageByteCount = Int(sysconf(Int32(_SC_PAGESIZE)))
     /// What a disk writes whole or not at all, in bytes.
     public static let sectorByteCount = 512
     /// The largest file, in bytes.
@@ -186,14 +192,18 @@ private enum PageMap {
     private static let presentOrSwapped: UInt64 = 0b11 << 62
 
     static func residentPages(_ base: UnsafeMutableRawPointer, _ pages: Range<Int>) -> [Int] {
-        var entries = [UInt64](repeating: 0, count: pages.count)
-        let first = Int(bitPattern: base) / DiskGeometry.pageByteCount + pages.lowerBound
+        let factor = DiskGeometry.pageByteCount / DiskGeometry.machinePageByteCount
+        var entries = [UInt64](repeating: 0, count: pages.count * factor)
+        let first = Int(bitPattern: base) / DiskGeometry.machinePageByteCount + pages.lowerBound * factor
         let wanted = entries.count * MemoryLayout<UInt64>.size
         let got = entries.withUnsafeMutableBytes {
             pread(descriptor, $0.baseAddress, wanted, off_t(first * 8))
         }
         guard got == wanted else { return Array(pages) }
-        return pages.filter { entries[$0 - pages.lowerBound] & presentOrSwapped != 0 }
+        return pages.filter { page in
+            let start = (page - pages.lowerBound) * factor
+            return entries[start..<start + factor].contains { $0 & presentOrSwapped != 0 }
+        }
     }
 }
 

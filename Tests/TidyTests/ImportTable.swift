@@ -306,7 +306,7 @@ let moduleRules: [ModuleRule] = [
             "ObjectStore", "RecordFormat", "RemoteLog", "SystemIO", "TextFormats",
         ],
         system: ["Synchronization"]),
-    ModuleRule("dmq-bench", level: 11, ["BenchProgram", "CBaseline"]),
+    ModuleRule("dmq-bench", level: 11, ["BenchProgram", "CBaseline", "SystemIO"]),
     ModuleRule(
         "LoadGenerator", level: 7,
         [

@@ -1,4 +1,6 @@
 import BenchProgram
 import CBaseline
+import SystemIO
 
-dmq_exit(await runBenchProgram(Array(CommandLine.arguments.dropFirst())))
+FirstProcess.assumeDuties()
+dmq_exit(await runBenchProgram(Array(ProcessEnvironment.arguments.dropFirst())))

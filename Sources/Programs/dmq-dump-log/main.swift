@@ -1,4 +1,5 @@
 import DumpLogProgram
 import SystemIO
 
-ProcessExit.end(status: DumpCommand.run(Array(CommandLine.arguments.dropFirst())))
+FirstProcess.assumeDuties()
+ProcessExit.end(status: DumpCommand.run(Array(ProcessEnvironment.arguments.dropFirst())))

@@ -188,7 +188,9 @@ public final class PosixFile: File {
         return IOError(.sync, path, errno)
     }
 
-    private static let largestFolioByteCount: Int64 = 2 << 20
+    /// What one page of a page table maps: 2 MiB with pages of 4 KiB, and 512 MiB with pages of 64 KiB.
+    private static let largestFolioByteCount = Int64(
+        PageResidency.pageByteCount / 8 * PageResidency.pageByteCount)
     /// SYNC_FILE_RANGE_WAIT_BEFORE, SYNC_FILE_RANGE_WRITE and SYNC_FILE_RANGE_WAIT_AFTER.
     private static let writeAndWait: UInt32 = 7
 }

@@ -221,6 +221,9 @@ public final class PosixFileSystem: FileSystem {
         (try? SystemCall.run(.stat, path) { access(path, W_OK | X_OK) }) != nil
     }
 
+    /// The IDs of the user and the group that own new files.
+    public static var ownIDs: (user: UInt32, group: UInt32) { (geteuid(), getegid()) }
+
     /// The IDs of a file's owner and group; nil if they cannot be found out.
     public static func owner(of path: String) -> (user: UInt32, group: UInt32)? {
         var status = stat()

@@ -1,5 +1,5 @@
 // The C lines that Swift cannot express: CRC-32C instructions, variadic system calls and a signal handler.
-// No policy, and no state beyond the choice of the fastest CRC routine and the reporter of crashes.
+// No policy, and no state beyond the arguments, the choice of a CRC routine and the handlers of signals.
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -29,6 +29,9 @@ static inline void dmq_prefetch_for_writing(const void *bytes, size_t byteCount)
         __builtin_prefetch((const char *)bytes + position, 1);
     }
 }
+
+/// An argument of the program, whose name is number 0; NULL for the one after the last.
+const char *dmq_argument(int index);
 
 /// open(2), which is variadic. Returns a descriptor or -1 with errno set.
 int dmq_open(const char *path, int flags, unsigned mode);

@@ -38,7 +38,12 @@ package struct TLSKeySource: Sendable {
 
 extension TLSProperties {
     init(_ settings: SettingValues, listener: String) {
-        self.init(settings.tlsTexts(listener: listener).mapValues { Value(name: $0.name, text: $0.text) })
+        var values = settings.tlsTexts(listener: listener).mapValues { Value(name: $0.name, text: $0.text) }
+        // Kafka has no settings for these, so they go by librdkafka's names here.
+        values["ssl.certificate.location"] = values.removeValue(
+            forKey: BrokerSettings.certificateLocation.name)
+        values["ssl.key.location"] = values.removeValue(forKey: BrokerSettings.keyLocation.name)
+        self.init(values)
     }
 }
 

@@ -108,9 +108,23 @@ struct DataPlaces {
         guard !PosixFileSystem.isWritable(folder), let owner = PosixFileSystem.owner(of: folder) else {
             return
         }
+        let own = PosixFileSystem.ownIDs
+        // Docker makes the missing folder of a bind mount for root, and a node should not run as root.
+        let remedy =
+            owner.user == 0
+            ? "give the host's folder to that user: chown -R \(own.user):\(own.group) FOLDER"
+            : "run the container as its owner, with user: \"\(owner.user):\(owner.group)\" in a compose file"
         throw .conflict(
-            "the container's user cannot write \(folder); unless that is mounted read-only, run the "
-                + "container as its owner, with user: \"\(owner.user):\(owner.group)\" in a compose file")
+            "the container's user cannot write \(folder); unless that is mounted read-only, \(remedy)")
+    }
+
+    /// A sentence for each path that is not on a local file system.
+    static func fileSystemWarnings(_ paths: [String], _ mounts: MountTable?) -> [String] {
+        paths.compactMap { path in
+            guard let mount = mounts?.mount(of: resolved(path)), mount.isShared else { return nil }
+            return "\(path) is on the file system \(mount.type), where syncs, locks and mapped files may "
+                + "fail or lose records; use ext4 or XFS, in a container through a named volume"
+        }
     }
 
     /// Refuses a journal inside a log directory, and one that a restart would lose while the logs stay.
@@ -132,7 +146,7 @@ struct DataPlaces {
     }
 
     /// The absolute path without symbolic links, as far as it exists.
-    private static func resolved(_ path: String) -> String {
+    static func resolved(_ path: String) -> String {
         var (known, rest) = (absolute(path).split(separator: "/"), [Substring]())
         while true {
             if let real = PosixFileSystem.resolvedPath("/" + known.joined(separator: "/")) {

@@ -2,18 +2,37 @@ internal import CommandSupport
 
 /// The mount points of a table in the format of fstab.
 struct MountTable {
+    /// One line of the table.
+    struct Mount {
+        /// An absolute path.
+        let point: String
+        let type: String
+        let isReadOnly: Bool
+
+        /// Whether another machine or a program serves the files, as in a folder that a virtual machine
+        /// shares with its host.
+        var isShared: Bool {
+            ["9p", "cifs", "fakeowner", "nfs", "nfs4", "smb3", "vboxsf", "virtiofs"].contains(type)
+                || type.hasPrefix("fuse") && type != "fuse.fuse-overlayfs"
+        }
+    }
+
+    private let mounts: [Mount]
+
     /// Absolute paths, without the root.
-    let points: [String]
+    var points: [String] { mounts.map(\.point).filter { $0 != "/" } }
 
     /// The file systems that are mounted now.
     static var current: MountTable? { MountTable(path: "/proc/self/mounts") }
 
     init(_ text: String) {
-        points = text.split(separator: "\n").compactMap { line in
+        mounts = text.split(separator: "\n").compactMap { line in
             let fields = line.split(whereSeparator: \.isWhitespace)
             guard fields.count >= 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/") else { return nil }
             let parts = fields[1].replacing("\\040", with: " ").split(separator: "/")
-            return parts.isEmpty ? nil : "/" + parts.joined(separator: "/")
+            return Mount(
+                point: "/" + parts.joined(separator: "/"), type: String(fields.dropFirst(2).first ?? ""),
+                isReadOnly: fields.dropFirst(3).first?.split(separator: ",").contains("ro") == true)
         }
     }
 
@@ -48,8 +67,13 @@ struct MountTable {
     /// The mount points at `path` and above it.
     func points(above path: String) -> [String] { points.filter { Self.isPath(path, in: $0) } }
 
-    /// The mount point of the file system that has `path`; nil for the root.
-    func point(of path: String) -> String? { points(above: path).max { $0.count < $1.count } }
+    /// The file system that has `path`. Of several at one point, the last hides the others.
+    func mount(of path: String) -> Mount? {
+        mounts.reversed().filter { Self.isPath(path, in: $0.point) }.max { $0.point.count < $1.point.count }
+    }
+
+    /// The point of `mount(of:)`; nil for the root.
+    func point(of path: String) -> String? { mount(of: path).flatMap { $0.point == "/" ? nil : $0.point } }
 
     /// Whether `path` is `folder` or lies below it.
     static func isPath(_ path: String, in folder: String) -> Bool {

@@ -35,7 +35,7 @@ enum ServerCommand {
         ],
         notes: [
             "SIGTERM, SIGINT (Ctrl-C) and SIGHUP stop it in order: requests in flight are answered, logs "
-                + "closed.",
+                + "closed. A service of systemd with Type=notify ignores SIGHUP.",
             "In a file keys that are not known cause a warning, as the file may be Kafka's. With --set "
                 + "they are errors.",
             "Settings that no file or option has come from variables: DMQ_NUM_PARTITIONS, "
@@ -49,7 +49,9 @@ enum ServerCommand {
         let warnings: [SettingWarning]
         do {
             given = try ServerSettings(command, readsEnvironment: !command.flag("print-config"))
-            if command.flag("check") { return try SettingsCheck.run(given) }
+            if command.flag("check") {
+                return try SettingsCheck.run(given, at: command.textIfGiven("config"))
+            }
             (settings, warnings) = try given.values()
             if command.flag("print-config") {
                 try StandardStream.output.write(SettingsTemplate.text(given.commandLine))
@@ -74,21 +76,18 @@ enum ServerCommand {
         } catch {
             logger.log(.warn, "limit of open files not raised", [LogField("reason", error)])
         }
+        let supervision = Supervision(logger)
         do {
             var configuration = try given.configuration(settings)
             try MountCheck.run(configuration)
-            for warning in given.directoryWarnings(configuration) {
-                logger.log(.warn, "log directory", [LogField("reason", warning)])
-            }
-            for text in configuration.unmetSafeguards {
-                logger.log(.error, "setting about access or data ignored", [LogField("reason", text)])
-            }
+            report(configuration, given, isService: supervision.isService, logger)
             let servers = ClusterIdentity.servers(configuration)
             if configuration.newClusterID == nil, !servers.isEmpty,
                 !DirectoryFormat.exists(configuration, PosixFileSystem())
             {
                 let names = servers.map(\.description).joined(separator: ",")
                 logger.log(.info, "asking for the cluster's ID", [LogField("servers", names)])
+                supervision.noteStarted("asking for the cluster's ID")
                 configuration.newClusterID = try await ClusterIdentity.ask(servers, configuration)
             }
             let users = given.environment.firstUsers
@@ -102,13 +101,27 @@ enum ServerCommand {
                     .warn, "other users of this machine can read the passwords in the settings",
                     [LogField("path", path), LogField("hint", "chmod 600")])
             }
-            return try serve(configuration, given, try StopSignals.catchAll(), logger)
+            return try serve(configuration, given, try StopSignals.catchAll(), supervision, logger)
         } catch let error as SettingErrors {
             Terminal.complain(about: error)
             return CommandLineError.exitStatus
         } catch {
             Terminal.complain(about: error)
             return 1
+        }
+    }
+
+    /// Logs what is doubtful about the directories, and the safeguards that the node goes without.
+    private static func report(
+        _ configuration: BrokerConfiguration, _ given: ServerSettings, isService: Bool, _ logger: Logger
+    ) {
+        let confined = isService ? configuration.storagePaths : []
+        let obstacles = confined.compactMap(ServiceSandbox.presentObstacle)
+        for warning in given.directoryWarnings(configuration) + obstacles {
+            logger.log(.warn, "log directory", [LogField("reason", warning)])
+        }
+        for text in configuration.unmetSafeguards {
+            logger.log(.error, "setting about access or data ignored", [LogField("reason", text)])
         }
     }
 
@@ -125,7 +138,7 @@ enum ServerCommand {
     /// Runs the node until it stops. An empty node that finds its cluster starts once more, with that ID.
     private static func serve(
         _ configuration: BrokerConfiguration, _ given: ServerSettings, _ stopSignals: StopSignalReader,
-        _ logger: Logger
+        _ supervision: Supervision, _ logger: Logger
     ) throws -> Int32 {
         let settings = configuration.settings
         let clock = SystemClock()
@@ -151,7 +164,8 @@ enum ServerCommand {
             return 1
         }
         http?.begin(node)
-        var signal = waitUntilServing(node, stopSignals, logger)
+        let wait = { supervision.waitForStop(stopSignals, nanoseconds: $0) }
+        var signal = waitUntilServing(node, wait, supervision, logger)
         if signal == nil, node.isServing {
             if let id = configuration.newClusterID, id != node.clusterID {
                 logger.log(
@@ -160,15 +174,12 @@ enum ServerCommand {
             }
             ListenerURL.publish(node, logger)
             _ = try? StandardStream.output.write(ServerBanner.text(node))
+            supervision.noteStarted("serving")
             // A controller without a broker serves before it knows its cluster.
             while signal == nil {
                 let choice = node.clusterChoice()
                 if case .join = choice { break }
-                if choice == .settled {
-                    signal = waitForStop(node, stopSignals)
-                } else {
-                    signal = stopSignals.wait(nanoseconds: checkNanoseconds)
-                }
+                signal = choice == .settled ? waitForStop(node, wait) : wait(checkNanoseconds)
             }
         }
         if signal == nil, case .join(let clusterID) = node.clusterChoice() {
@@ -177,9 +188,10 @@ enum ServerCommand {
             try DirectoryFormat.replaceClusterID(configuration, with: clusterID, PosixFileSystem())
             var joining = configuration
             joining.joinsCluster = true
-            return try serve(joining, given, stopSignals, logger)
+            return try serve(joining, given, stopSignals, supervision, logger)
         }
         logger.log(.info, "stopping", [LogField("signal", signal ?? "")])
+        supervision.noteStopping()
         http?.stop()
         node.stop()
         logger.log(.info, "stopped")
@@ -189,12 +201,15 @@ enum ServerCommand {
 
     private static let checkNanoseconds: UInt64 = 50_000_000
 
+    /// Waits for some nanoseconds, and returns a signal that stops the node.
+    private typealias Wait = (UInt64) -> String?
+
     /// - Returns: the signal.
-    private static func waitForStop(_ node: BrokerNode, _ signals: StopSignalReader) -> String {
-        // The first turn returns the lists of all partitions that recovery has freed.
+    private static func waitForStop(_ node: BrokerNode, _ wait: Wait) -> String {
+        var upkeep = MemoryUpkeep()
         while true {
-            node.releaseIdleMemory()
-            if let signal = signals.wait(nanoseconds: 60_000_000_000) { return signal }
+            upkeep.run(node)
+            if let signal = wait(MemoryUpkeep.intervalNanoseconds) { return signal }
         }
     }
 
@@ -202,19 +217,20 @@ enum ServerCommand {
     /// it waits. The wait also ends if the node is to start again in another cluster.
     /// - Returns: the signal that ended the wait early.
     private static func waitUntilServing(
-        _ node: BrokerNode, _ signals: StopSignalReader, _ logger: Logger
+        _ node: BrokerNode, _ wait: Wait, _ supervision: Supervision, _ logger: Logger
     ) -> String? {
         let checksPerReport = 600
         // A node that finds the others at once has nothing to report.
         var untilReport = 20
         var choice = ClusterChoice.open
         while !node.isServing {
-            if let signal = signals.wait(nanoseconds: checkNanoseconds) { return signal }
+            if let signal = wait(checkNanoseconds) { return signal }
             if choice == .open { choice = node.clusterChoice() }
             if case .join = choice { break }
             untilReport -= 1
             if untilReport > 0 { continue }
             untilReport = checksPerReport
+            supervision.noteStarted("waiting for the controller quorum")
             let configuration = node.configuration
             let others =
                 configuration.bootstrapServers.map(\.description)

@@ -238,6 +238,7 @@ struct ServerSettings {
     func directoryWarnings(_ configuration: BrokerConfiguration) -> [String] {
         places.review(configuration.allDirectoryPaths, isNamed: namesDirectories).warnings
             + [configuration.unnamedDirectoryPath].compactMap { $0.map(DirectoryList.warning) }
+            + DataPlaces.fileSystemWarnings(configuration.storagePaths, MountTable.current)
     }
 
     /// The configuration for a command that is about to open the directories.

@@ -5,8 +5,9 @@ import Settings
 
 /// `dmq server --check`: everything that is wrong or without effect in the settings, without a start.
 enum SettingsCheck {
+    /// - Parameter path: of the settings file, if an option names one.
     /// - Returns: the exit status, 1 where something is most likely a mistake.
-    static func run(_ settings: ServerSettings) throws -> Int32 {
+    static func run(_ settings: ServerSettings, at path: String?) throws -> Int32 {
         let review = settings.review()
         var errors = settings.allErrors(review)
         var mistakes = review.warnings.filter(\.isMistake).map(\.description)
@@ -17,6 +18,9 @@ enum SettingsCheck {
                 notes = settings.directoryWarnings(configuration) + configuration.security.notes
                 notes += [configuration.metadataLogExposure].compactMap { $0 }
                 mistakes += configuration.security.mistakes
+                if ServiceSandbox.confines(settingsAt: path) {
+                    mistakes += configuration.storagePaths.compactMap(ServiceSandbox.obstacle)
+                }
                 if settings.history.hasRun {
                     mistakes += configuration.unmetSafeguards
                 } else {

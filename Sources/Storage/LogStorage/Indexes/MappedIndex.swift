@@ -16,7 +16,7 @@ internal import SystemIO
 
 /// A memory-mapped index file of fixed-size entries. The caller interprets the bytes of an entry.
 struct MappedIndex {
-    /// The initial size of a growing index: one page. The size then doubles.
+    /// The initial size of a growing index: one block of most file systems. The size then doubles.
     static let firstBlockByteCount = 4096
     /// The most that an index grows at once, so that many half-full indexes do not hoard the disk.
     static let maximumGrowthByteCount = 1 << 20

@@ -17,6 +17,13 @@ extension BrokerSettings {
         "ssl.keystore.certificate.chain", default: nil,
         meaning:
             "the certificate chain for `ssl.keystore.key` as PEM text, beginning with the node's certificate")
+    public static let certificateLocation = BrokerSetting<String?>(
+        "dmq.ssl.certificate.location", default: nil,
+        meaning: "the path of a PEM file with the node's certificate and its CA certificates, such as"
+            + " `tls.crt`; it replaces `ssl.keystore.location`, except for a listener that has its own")
+    public static let keyLocation = BrokerSetting<String?>(
+        "dmq.ssl.key.location", default: nil,
+        meaning: "the path of a PEM file with the private key for `dmq.ssl.certificate.location`")
     public static let keyPassword = BrokerSetting<SettingSecret?>(
         "ssl.key.password", default: nil, meaning: "the password of an encrypted private key")
     public static let truststoreType = BrokerSetting<String>(
@@ -68,7 +75,8 @@ extension BrokerSettings {
 
     static let tlsSettings = [
         keystoreType.descriptor, keystoreLocation.descriptor, keystorePassword.descriptor,
-        keystoreKey.descriptor, keystoreChain.descriptor, keyPassword.descriptor, truststoreType.descriptor,
+        keystoreKey.descriptor, keystoreChain.descriptor, certificateLocation.descriptor,
+        keyLocation.descriptor, keyPassword.descriptor, truststoreType.descriptor,
         truststoreLocation.descriptor, truststorePassword.descriptor, truststoreCertificates.descriptor,
         clientCertificates.descriptor, tlsVersions.descriptor, newestTLSVersion.descriptor,
         cipherSuites.descriptor, hostNameCheck.descriptor, principalRules.descriptor,

@@ -24,6 +24,11 @@ extension SettingValues {
         collectText(BrokerSettings.keystorePassword)
         collectText(BrokerSettings.keystoreKey)
         collectText(BrokerSettings.keystoreChain)
+        // The general files must not hide a keystore that is set for the listener, also while it runs.
+        if text(ListenerSetting.name(BrokerSettings.keystoreLocation.name, listener: listener)) == nil {
+            collectText(BrokerSettings.certificateLocation)
+            collectText(BrokerSettings.keyLocation)
+        }
         collectText(BrokerSettings.keyPassword)
         collectText(BrokerSettings.truststoreType)
         collectText(BrokerSettings.truststoreLocation)

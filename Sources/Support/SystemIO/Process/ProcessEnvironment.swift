@@ -1,7 +1,16 @@
+internal import CShims
 internal import Glibc
 
-/// The environment variables of the process.
+/// The arguments and environment variables of the process.
 public enum ProcessEnvironment {
+    /// The program's name and its arguments. Unlike `CommandLine.arguments`, they are also found when a
+    /// preloaded library has changed the environment.
+    public static var arguments: [String] {
+        var result: [String] = []
+        while let text = dmq_argument(Int32(result.count)) { result.append(String(cString: text)) }
+        return result
+    }
+
     /// Nil when there is no such variable.
     public static func value(_ name: String) -> String? {
         guard let text = getenv(name) else { return nil }

@@ -37,8 +37,11 @@ public enum StopSignals {
         return StopSignalReader(descriptor: ends.reader)
     }
 
-    /// A second signal ends the process at once, in case that the first does not.
-    static func restoreDefaults() { setHandler(SIG_DFL) }
+    /// Has the next signal end the process at once, in case that the first does not.
+    public static func restoreDefaults() {
+        // The kernel discards the signals for which process 1 has no handler.
+        if FirstProcess.isThisProcess { setHandler { _exit(128 + $0) } } else { setHandler(SIG_DFL) }
+    }
 
     private static func setHandler(_ handler: __sighandler_t?) {
         for number in numbers {

@@ -1,0 +1,28 @@
+import Base
+import Broker
+import SystemIO
+
+/// Looks after the memory of a serving node, on a thread that serves no requests.
+struct MemoryUpkeep {
+    /// The time between two calls of `run`.
+    static let intervalNanoseconds: UInt64 = 1_000_000_000
+
+    private var hugePages = HugePages()
+    private var callCount = 0
+    private var cpuSeconds = ProcessUsage.ofProcess().cpuSeconds
+
+    private static let callsPerRelease = 60
+    /// A node that uses less of a core gains nothing from huge pages, and keeps its memory small instead.
+    private static let busyShare = 0.1
+
+    mutating func run(_ node: BrokerNode) {
+        // The first call returns the lists of all partitions that recovery has freed.
+        if callCount % Self.callsPerRelease == 0 {
+            node.releaseIdleMemory()
+            hugePages?.startOver()
+        }
+        callCount += 1
+        let before = exchange(&cpuSeconds, with: ProcessUsage.ofProcess().cpuSeconds)
+        if cpuSeconds - before >= Self.busyShare { hugePages?.gather() }
+    }
+}
