@@ -2,7 +2,7 @@
 #
 #   docker compose --file packaging/compose/three-nodes.yaml up --wait
 #
-# Clients on this machine use localhost:9092,localhost:9192,localhost:9292, and other containers
+# Clients on this machine use 127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292, and other containers
 # dmq1:19092,dmq2:19092,dmq3:19092. The console is at http://localhost:9092.
 name: dmq-cluster
 
@@ -25,12 +25,12 @@ services:
   dmq1:
     <<: *node
     build: {context: ../.., dockerfile: packaging/Dockerfile}
-    # There are no passwords, so other machines get no access.
+    # There are no passwords, so other machines get no access. The name localhost would also lead to IPv6.
     ports: ["127.0.0.1:9092:9092"]
     environment:
       <<: *settings
       DMQ_NODE_ID: 1
-      DMQ_ADVERTISED_LISTENERS: CONTAINERS://dmq1:19092,HOST://localhost:9092
+      DMQ_ADVERTISED_LISTENERS: CONTAINERS://dmq1:19092,HOST://127.0.0.1:9092
     volumes: ["data1:/var/lib/dmq"]
   dmq2:
     <<: *node
@@ -38,7 +38,7 @@ services:
     environment:
       <<: *settings
       DMQ_NODE_ID: 2
-      DMQ_ADVERTISED_LISTENERS: CONTAINERS://dmq2:19092,HOST://localhost:9192
+      DMQ_ADVERTISED_LISTENERS: CONTAINERS://dmq2:19092,HOST://127.0.0.1:9192
     volumes: ["data2:/var/lib/dmq"]
   dmq3:
     <<: *node
@@ -46,7 +46,7 @@ services:
     environment:
       <<: *settings
       DMQ_NODE_ID: 3
-      DMQ_ADVERTISED_LISTENERS: CONTAINERS://dmq3:19092,HOST://localhost:9292
+      DMQ_ADVERTISED_LISTENERS: CONTAINERS://dmq3:19092,HOST://127.0.0.1:9292
     volumes: ["data3:/var/lib/dmq"]
 
 volumes:

@@ -5,7 +5,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of nodes. Pod NAME-0 is node 1. Drain the last broker before you lower it.
+# The number of nodes. Pod NAME-0 is node 1. Helm lowers it only after you have drained the last brokers.
 replicas: 3
 # The first nodes also vote in the controller quorum. An upgrade can raise this from 1 while pod 0 is ready.
 # Other changes need `dmq cluster add-controller` afterwards, or `remove-controller` before.
@@ -47,10 +47,10 @@ journal:
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it; empty: no TLS. The certificate names
-  # *.NAME.NAMESPACE.svc, NAME-bootstrap.NAMESPACE.svc and the external hosts.
+  # *.NAME.NAMESPACE.svc, NAME-bootstrap.NAMESPACE.svc and the external hosts. Nodes reload it when it changes.
   secretName: ""
   # A key of that Secret with certificate and private key together, such as cert-manager's tls-combined.pem.
-  # Nodes reload it when it changes. Without it a renewed certificate needs a restart.
+  # Only an image before 0.7.0 needs it to reload a renewed certificate.
   combinedKey: ""
 
 scram:

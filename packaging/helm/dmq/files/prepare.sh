@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs before each start of a node. Writes /run/dmq/server.properties, in memory, from the settings of all nodes,
 # those of this pod and the Secrets, and gives a new voter its first users.
-# Fails if the node would lose TLS, logins, or the journal of a run that has crashed.
+# Fails if the node would lose TLS, logins, or the journal of a run that has crashed. Waits during maintenance.
 set -euo pipefail
 umask 077
 settings=/run/dmq/server.properties
@@ -27,16 +27,21 @@ password() { sed -n '1{s/\r$//;s/[\\"]/\\&/g;s/\\/\\\\/g;p}' /etc/dmq/users/node
 
 setting() { sed -n "s/^$1=//p" /etc/dmq/chart/server.properties; }
 
-# Prints the security protocol with which a node last joined the cluster, or nothing for a new volume. Kafka's
-# RegisterBrokerRecord has each listener as name, host, port, protocol and tags, so the protocol of NODES follows
-# the port 9093 and precedes the name CLIENTS. dmq-dump-log would have to decode the whole log at each start.
+# Prints the security protocol with which a node last joined the cluster, or nothing for a new volume.
 last_protocol() {
-    local folder number protocols=(PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL)
+    local folder snapshots offset=0 number protocols=(PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL)
     folder=$(setting metadata.log.dir)
     folder=${folder:-/var/lib/dmq/data}/__cluster_metadata-0
-    number=$(LC_ALL=C grep --text --no-filename --no-messages --only-matching --perl-regexp \
-        '\x23\x85\x00\K[\x00-\x03](?=\x00\x08CLIENTS)' "$folder"/*.checkpoint "$folder"/*.log |
-        tail -n 1 | od -A n -N 1 -t u1) || true
+    [ -d "$folder" ] || return 0
+    snapshots=("$folder"/*.checkpoint)
+    # A snapshot's name begins with the offset at which the log continues it.
+    [[ ! ${snapshots[-1]} =~ /0*([0-9]+)-[0-9]+\.checkpoint$ ]] || offset=${BASH_REMATCH[1]}
+    # The node itself deals with damaged files, and with a log that has no snapshot yet.
+    number=$({
+        dmq-dump-log --print-data-log --json "${snapshots[-1]}" || true
+        dmq-dump-log --print-data-log --json --offset "$offset" "$folder"/*.log || true
+    } 2>/dev/null | sed -n '/"type":"registerBroker"/s/.*"name":"NODES",[^}]*"securityProtocol":\([0-3]\).*/\1/p' |
+        tail -n 1)
     [ -z "$number" ] || echo "${protocols[number]}"
 }
 
@@ -92,20 +97,20 @@ fi
     fi
 } >$settings
 
+# Only images before 0.7.0 use this copy, which a renewal does not reach.
 if [ -f /etc/dmq/tls/tls.key ]; then
     { cat /etc/dmq/tls/tls.crt && echo && cat /etc/dmq/tls/tls.key; } >/run/dmq/keystore.pem
 fi
 
 # For commands in the pod, which read it through DMQ_CONFIG.
-{
-    echo "security.protocol=$PROTOCOL"
-    [ ! -d /etc/dmq/tls ] || echo "ssl.truststore.location=/etc/dmq/tls/ca.crt"
-    if [ -d /etc/dmq/users ]; then
-        echo "sasl.mechanism=SCRAM-SHA-256"
-        echo "sasl.username=admin"
-        sed -n '1{s/\\/\\\\/g;s/^/sasl.password=/;p}' /etc/dmq/users/admin-password
-    fi
-} >/run/dmq/client.properties
+client_properties >/run/dmq/client.properties
+
+# As process 1, bash would ignore the signal.
+trap 'exit 1' TERM
+if [ -e "/etc/dmq/maintenance/$POD_NAME" ]; then
+    echo "prepare.sh: the node waits until $POD_NAME is gone from the ConfigMap ${POD_NAME%-*}-maintenance"
+    while [ -e "/etc/dmq/maintenance/$POD_NAME" ]; do sleep 2; done
+fi
 
 if [ -d /etc/dmq/users ] && [ "$ordinal" -lt "$VOTERS" ] && [ ! -d /var/lib/dmq/data/__cluster_metadata-0 ]; then
     users=()

@@ -3,10 +3,14 @@
 # Arguments: the StatefulSet's name, the number of voters, and the scheme and port of a listener.
 name=$1 voters=$2 scheme=$3 port=$4
 ordinal=${HOSTNAME##*-}
+certificate=()
+if grep --quiet --no-messages --ignore-case 'ssl.client.auth=required' /run/dmq/server.properties; then
+    certificate=(--cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key)
+fi
 
 # Prints the address of a node, and fails unless the node is ready.
 probe() {
-    curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null \
+    curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null "${certificate[@]}" \
         --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready"
 }
 
@@ -25,6 +29,22 @@ absent_pods() {
     done
 }
 
+addresses() { getent ahosts "$1" | cut -d ' ' -f 1; }
+
+# After `kubectl delete --force` the pod's name leads to its successor, which needs the volume. In a new pod it
+# may still lead to the predecessor, for as long as DNS caches it.
+has_had_name=''
+is_replaced() {
+    local named
+    named=$(addresses "$HOSTNAME.$name")
+    [ -n "$named" ] || return 1
+    if grep --quiet --line-regexp --fixed-strings "$named" < <(addresses "$HOSTNAME"); then
+        has_had_name=true
+        return 1
+    fi
+    [[ $has_had_name || $SECONDS -gt 60 ]]
+}
+
 reported='' failures=0
 while [ ! -e /dev/shm/stop-now ]; do
     # The addresses of the pods that are ready and not being deleted.
@@ -39,10 +59,10 @@ while [ ! -e /dev/shm/stop-now ]; do
         status=$?
     fi
     [ "$status" != 0 ] || break
-    # Waiting is useless if all pods stop, or if this node is not ready itself. Without an answer,
-    # as with an earlier image or a changed password, only the voters count.
+    # Waiting is useless if all pods stop, or if this node is replaced or not ready itself. Without
+    # an answer, as with an earlier image or a changed password, only the voters count.
     # One round is not enough to conclude any of that: a DNS query or a request can be lost.
-    if [[ $staying && $status && ($status == 1 || $voter) ]]; then
+    if ! is_replaced && [[ $staying && $status && ($status == 1 || $voter) ]]; then
         failures=0
     elif ((++failures == 5)); then
         break

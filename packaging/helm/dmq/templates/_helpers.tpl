@@ -24,6 +24,14 @@
 {{ if .Values.scram.enabled }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
+{{/* Not empty if `listener` requires client certificates. With SASL, only its own setting counts. */}}
+{{- define "dmq.requiresCertificate" -}}
+{{- $settings := include "dmq.flat" .root.Values.settings | fromJson -}}
+{{- $choice := get $settings (printf "listener.name.%s.ssl.client.auth" .listener) -}}
+{{- if not (or $choice .root.Values.scram.enabled) }}{{ $choice = get $settings "ssl.client.auth" }}{{ end -}}
+{{- if and .root.Values.tls.secretName (eq (lower (trim $choice)) "required") }}true{{ end -}}
+{{- end -}}
+
 {{- define "dmq.usersSecret" -}}
 {{ .Values.scram.secretName | default (printf "%s-users" (include "dmq.name" .)) }}
 {{- end -}}
@@ -48,7 +56,7 @@
 {{- end -}}
 {{- range .Values.extraVolumes -}}
 {{- $isJournal := and ($.Values.journal).enabled (eq .name "journal") -}}
-{{- if or $isJournal (has .name (list "data" "run" "chart" "tls" "users" "account")) -}}
+{{- if or $isJournal (has .name (list "data" "run" "chart" "tls" "users" "account" "dmq-maintenance")) -}}
 {{- fail (printf "the chart has a volume %s; choose another name in extraVolumes" .name) -}}
 {{- end -}}
 {{- end -}}
@@ -82,6 +90,10 @@ controller.quorum.voters={{ join "," $voters }}
 {{- if .Values.tls.secretName }}
 ssl.keystore.type=PEM
 ssl.keystore.location={{ with .Values.tls.combinedKey }}/etc/dmq/tls/{{ . }}{{ else }}/run/dmq/keystore.pem{{ end }}
+{{- if not (or .Values.tls.combinedKey (hasKey $settings "ssl.keystore.location")) }}
+dmq.ssl.certificate.location=/etc/dmq/tls/tls.crt
+dmq.ssl.key.location=/etc/dmq/tls/tls.key
+{{- end }}
 ssl.truststore.type=PEM
 ssl.truststore.location=/etc/dmq/tls/ca.crt
 {{- end }}

@@ -49,9 +49,44 @@ the new chart.
 {{- end -}}
 {{- end -}}
 
+{{- define "dmq.image" -}}
+"{{ .Values.image.repository }}:{{ include "dmq.text" .Values.image.tag }}"
+{{- end -}}
+
+{{/* The script `name` of the folder files, with the function that it calls. */}}
+{{- define "dmq.script" -}}
+{{ .root.Files.Get "files/client-properties.sh" }}
+{{ .root.Files.Get (print "files/" .name) }}
+{{- end -}}
+
+{{/* The variables of files/client-properties.sh. */}}
+{{- define "dmq.clientVariables" -}}
+- name: PROTOCOL
+  value: {{ include "dmq.protocol" . }}
+{{- if include "dmq.requiresCertificate" (dict "root" . "listener" "clients") }}
+- name: CLIENT_CERTIFICATE
+  value: "true"
+{{- end }}
+{{- end -}}
+
+{{- define "dmq.secretVolumes" -}}
+{{- with .Values.tls.secretName }}
+- name: tls
+  secret:
+    secretName: {{ . }}
+    defaultMode: 288
+{{- end }}
+{{- if .Values.scram.enabled }}
+- name: users
+  secret:
+    secretName: {{ include "dmq.usersSecret" . }}
+    defaultMode: 288
+{{- end }}
+{{- end -}}
+
 {{/* The fields that the containers `prepare` and `dmq` share. */}}
 {{- define "dmq.container" -}}
-image: "{{ .Values.image.repository }}:{{ include "dmq.text" .Values.image.tag }}"
+image: {{ include "dmq.image" . }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 resources: {{ toJson .Values.resources }}
 securityContext: {{ include "dmq.containerSecurityContext" . }}
@@ -83,11 +118,22 @@ envFrom: {{ toJson . }}
 {{- end }}
 {{- end -}}
 
+{{/* The kubelet has no certificate. If both listeners require one, curl presents that of the node. */}}
 {{- define "dmq.probe" -}}
+{{- $open := list -}}
+{{- range list "clients" "nodes" -}}
+  {{- if not (include "dmq.requiresCertificate" (dict "root" $.root "listener" .)) }}{{ $open = append $open . }}{{ end -}}
+{{- end -}}
+{{- if $open -}}
 httpGet:
   path: {{ .path }}
-  port: clients
+  port: {{ first $open }}
   scheme: {{ if .root.Values.tls.secretName }}HTTPS{{ else }}HTTP{{ end }}
+{{- else -}}
+exec:
+  command: [curl, --fail, --silent, --show-error, --insecure, --noproxy, "*", --max-time, "5",
+    --cert, /etc/dmq/tls/tls.crt, --key, /etc/dmq/tls/tls.key, "https://127.0.0.1:9092{{ .path }}"]
+{{- end }}
 timeoutSeconds: 5
 {{- end -}}
 

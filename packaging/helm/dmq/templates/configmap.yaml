@@ -6,4 +6,4 @@ metadata:
   {{- include "dmq.metadata" (dict "root" .) | nindent 2 }}
 data:
   server.properties: | {{- include "dmq.settings" . | nindent 4 }}
-  prepare.sh: | {{- .Files.Get "files/prepare.sh" | nindent 4 }}
+  prepare.sh: | {{- include "dmq.script" (dict "root" . "name" "prepare.sh") | nindent 4 }}

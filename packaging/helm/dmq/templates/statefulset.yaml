@@ -1,6 +1,6 @@
 {{- $name := include "dmq.name" . }}
 {{- $external := .Values.external }}
-{{- $checksum := print (include "dmq.settings" .) (.Files.Get "files/prepare.sh") | sha256sum }}
+{{- $checksum := print (include "dmq.settings" .) (include "dmq.script" (dict "root" . "name" "prepare.sh")) | sha256sum }}
 {{- $pod := dict "root" . "own" (dict "labels" .Values.podLabels "annotations" .Values.podAnnotations)
   "selected" (include "dmq.selector" . | fromYaml) "needed" (dict "checksum/settings" $checksum) }}
 apiVersion: apps/v1
@@ -56,8 +56,7 @@ spec:
               value: {{ include "dmq.domain" . }}
             - name: VOTERS
               value: {{ .Values.voters | quote }}
-            - name: PROTOCOL
-              value: {{ include "dmq.protocol" . }}
+            {{- include "dmq.clientVariables" . | nindent 12 }}
             {{- with .Values.allowRemoval | default list | compact }}
             - name: ALLOW_REMOVAL
               value: {{ join " " . | quote }}
@@ -82,6 +81,7 @@ spec:
             {{- with .Values.env }}{{ include "dmq.withTextValues" . | nindent 12 }}{{ end }}
           volumeMounts: {{- include "dmq.mounts" . | nindent 12 }}
             - {name: chart, mountPath: /etc/dmq/chart, readOnly: true}
+            - {name: dmq-maintenance, mountPath: /etc/dmq/maintenance, readOnly: true}
             {{- if .Values.scram.enabled }}
             - {name: users, mountPath: /etc/dmq/users, readOnly: true}
             {{- end }}
@@ -143,18 +143,10 @@ spec:
         - name: chart
           configMap:
             name: {{ $name }}
-        {{- with .Values.tls.secretName }}
-        - name: tls
-          secret:
-            secretName: {{ . }}
-            defaultMode: 288
-        {{- end }}
-        {{- if .Values.scram.enabled }}
-        - name: users
-          secret:
-            secretName: {{ include "dmq.usersSecret" . }}
-            defaultMode: 288
-        {{- end }}
+        # An operator makes this ConfigMap. Its keys are the pods whose nodes must not start.
+        - name: dmq-maintenance
+          configMap: {name: {{ $name }}-maintenance, optional: true}
+        {{- include "dmq.secretVolumes" . | trim | nindent 8 }}
         {{- if .Values.racks.enabled }}
         # Only the container prepare can reach the API of Kubernetes.
         - name: account

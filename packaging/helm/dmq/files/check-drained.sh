@@ -1,0 +1,17 @@
+#!/bin/bash
+# Runs before an upgrade that removes pods, and fails if one of their brokers has replicas.
+# Arguments: the new number of pods, and the command that reaches dmq in the first one.
+set -euo pipefail
+count=$1 command=$2
+
+brokers=$(dmq broker list --json --timeout 60s --config <(client_properties)) || {
+    echo "the cluster does not say whether its last brokers are drained. To remove them anyway, add --no-hooks."
+    exit 1
+}
+status=0
+while read -r id replicas; do
+    ((id > count && replicas > 0)) || continue
+    echo "broker $id still has $replicas replicas. Move them first: $command broker drain $id --timeout 2h"
+    status=1
+done < <(sed -n 's/^{"id":\([0-9]*\),.*"replicaCount":\([0-9]*\).*/\1 \2/p' <<<"$brokers")
+exit $status
