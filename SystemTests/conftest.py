@@ -26,6 +26,7 @@ def pytest_addoption(parser):
     parser.addoption("--karapace", type=Path, help="a Python that has Karapace, for the test marked karapace")
     parser.addoption("--earlier", type=Path, help="dmq of the last release, for the tests marked earlier")
     parser.addoption("--lanes", type=int, help="the number of lanes for all tests that name none")
+    parser.addoption("--resume", type=Path, help="a file of the tests that have passed, which are left out")
     parser.addoption("--forbid-skips", action="store_true", help="count a skipped test as failed")
 
 
@@ -56,6 +57,10 @@ def pytest_collection_modifyitems(config, items):
         marker = item.get_closest_marker("seconds")
         return marker.args[0] if marker else 0
 
+    if config.option.resume and config.option.resume.exists():
+        passed = config.option.resume.read_text().splitlines()
+        config.hook.pytest_deselected(items=[item for item in items if item.nodeid in passed])
+        items[:] = [item for item in items if item.nodeid not in passed]
     items.sort(key=seconds, reverse=True)
     # Each worker begins with two consecutive tests. A long one is paired with a short one.
     workers = getattr(config, "workerinput", {}).get("workercount", 0)
@@ -142,6 +147,9 @@ def pytest_runtest_makereport(item):
     report = yield
     if report.skipped and item.config.option.forbid_skips:
         report.outcome, report.longrepr = "failed", str(report.longrepr)
+    if report.passed and report.when == "call" and item.config.option.resume:
+        with item.config.option.resume.open("a") as file:
+            print(item.nodeid, file=file)
     if report.failed and "system" in item.funcargs:
         system = item.funcargs["system"]
         if report.when == "call":
