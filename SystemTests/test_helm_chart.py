@@ -87,7 +87,7 @@ class Release:
         ]
 
     def volume(self, source):
-        if "emptyDir" in source:
+        if "emptyDir" in source or source.get("configMap", {}).get("optional"):
             return self.host.volume()
         files = {}
         for part in source["projected"]["sources"] if "projected" in source else [source]:
@@ -133,6 +133,9 @@ class Release:
     def wait_until_ready(self, number):
         pod = self.pods[number]
         for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+            if command := self.spec["containers"][0][probe].get("exec", {}).get("command"):
+                pod.wait_until(probe, lambda command=command: pod.run(*command).status == 0)
+                continue
             get = self.spec["containers"][0][probe]["httpGet"]
             url = f"{get['scheme'].lower()}://{pod.address}:{self.ports[get['port']]}{get['path']}"
             curl = ["curl", "--fail", "--silent", "--insecure", "--noproxy", "*", "--max-time", 5, url]
@@ -235,6 +238,18 @@ def test_tls_users_racks_access_from_outside_and_metrics_work_together(system):
     release.pods[1].stop()
     release.start(1)
     release.wait_until_ready(1)
+
+
+@pytest.mark.parametrize("listener", ["", "listener.name.clients."], ids=["all listeners", "clients"])
+def test_probes_commands_and_the_hook_work_where_clients_need_certificates(system, listener):
+    secrets = {"certificate": tls_secret(certificates(system, "*.shop-dmq.prod.svc"))}
+    values = {"replicas": 1, "voters": 1, "tls": {"secretName": "certificate"}}
+    release = Release(system, values | {"settings": {f"{listener}ssl.client.auth": "required"}}, secrets)
+    release.install()
+    release.dmq("topic", "create", "events")
+    hook = release.spec["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
+    stopped = release.pods[0].run(*(word.replace(">>/proc/1/fd/2", "") for word in hook))
+    assert (stopped.status, stopped.output) == (0, "")
 
 
 def test_own_passwords_and_a_combined_certificate_behind_load_balancers(system):

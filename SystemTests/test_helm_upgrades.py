@@ -215,7 +215,11 @@ def test_the_last_release_takes_the_new_values_and_keeps_its_security(site, syst
     # The chart's scripts may change.
     for spec in (before, after):
         del spec["template"]["metadata"]["annotations"]["checksum/settings"]
-        del spec["template"]["spec"]["containers"][0]["lifecycle"]
+        pod = spec["template"]["spec"]
+        del pod["containers"][0]["lifecycle"]
+        # The released chart has no volume for maintenance.
+        for items in (pod["volumes"], pod["initContainers"][0]["volumeMounts"]):
+            items[:] = [item for item in items if item["name"] != "dmq-maintenance"]
     assert after == before
 
     new = {

@@ -56,7 +56,7 @@ class Cluster:
                 file.write("\n".join(lines).ljust(1000, "\n"))
 
     def volume(self, source):
-        if "configMap" in source:
+        if "configMap" in source and not source["configMap"].get("optional"):
             data = self.api(f"{CORE}/configmaps/{source['configMap']['name']}")["data"]
             return self.host.volume({key: text.encode() for key, text in data.items()})
         if "secret" in source:

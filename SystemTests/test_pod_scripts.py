@@ -123,15 +123,18 @@ def test_pods_may_go_only_when_their_brokers_are_drained(system, pod):
     cluster = Cluster(system, voters=1)
     cluster.start(2)
     pod.variables["DMQ_BOOTSTRAP"] = cluster.addresses[1]
+    assert system.run(*pod.command("check-drained.sh", 1, "dmq")).status == 1
     cluster.dmq("topic", "create", "events", "--partitions", 2, "--replicas", 1)
+    cluster.dmq("broker", "cordon", 2)
     refused = system.run(*pod.command("check-drained.sh", 1, "dmq"))
     assert refused.status == 1
-    cluster.dmq(*re.search("Move them first: dmq (.*)", refused.output)[1].split())
+    cluster.dmq(*re.search("First run: dmq (.*)", refused.output)[1].split())
     wait_for("the permission", lambda: system.run(*pod.command("check-drained.sh", 1, "dmq")).status == 0)
 
 
 @pytest.mark.seconds(14)
-def test_the_hook_ends_when_another_pod_has_taken_its_name_but_not_for_a_stale_name(system, pod):
+@pytest.mark.parametrize("successor", ["192.0.2.3", ""], ids=["running", "without an address"])
+def test_the_hook_ends_when_another_pod_has_taken_its_name_but_not_for_a_stale_name(system, pod, successor):
     named = pod.root / "named"
     # The node is ready, and must not stop.
     pod.stand_in("curl", "printf 192.0.2.1")
@@ -140,7 +143,7 @@ def test_the_hook_ends_when_another_pod_has_taken_its_name_but_not_for_a_stale_n
     pod.variables["HOSTNAME"] = "shop-2"
     named.write_text("192.0.2.9 STREAM\n")
     hook, _ = system.start("hook", *pod.command("wait-for-voters.sh", "shop", 3, "http", 9093))
-    for seconds, address in [(6, "192.0.2.2"), (2, "192.0.2.3")]:
+    for seconds, address in [(6, "192.0.2.2"), (2, successor)]:
         time.sleep(seconds)
         assert hook.poll() is None
         named.write_text(f"{address} STREAM\n")

@@ -194,7 +194,7 @@ def test_a_broker_is_added_and_goes_only_when_it_is_drained(release):
         release.wait_for_health("4 brokers")
         release.run("dmq topic create wide --replicas 3 --partitions 4 --timeout 2m")
         refused = release.attempt(next(line for line in shrinking.splitlines() if line.startswith("helm")))
-        assert refused.status != 0 and "broker 4 still has" in refused.output
+        assert refused.status != 0 and "broker 4 is not drained" in refused.output
         assert release.run("kubectl get statefulset shop-dmq --output 'jsonpath={.spec.replicas}'") == "4"
         release.run(shrinking)
         release.wait_for_health()

@@ -44,10 +44,11 @@ def test_every_system_test_is_selected_by_a_workflow(system):
 
     # No workflow can run the tests marked kafka or karapace: the scripts install neither program.
     # The step `endurance` runs those marked earlier, through tools/test-upgrade.
-    selected = collect("-m", "not release or kafka or karapace or earlier")
+    markers = ["not release or kafka or karapace or earlier"]
     for step in steps_of_workflows():
-        for markers in re.findall(r"tools/system-tests --forbid-skips -m '(.+)'$", STEPS[step], re.M):
-            selected |= collect("-m", markers)
+        markers += re.findall(r"tools/system-tests --forbid-skips -m '(.+)'$", STEPS[step], re.M)
+        markers += re.findall(r"tools/guest-tests (\w+)$", STEPS[step], re.M)
+    selected = collect("-m", " or ".join(f"({each})" for each in markers))
     assert sorted(collect("-m", "") - selected) == []
     # pytest would overlook a test in a file whose name does not begin with test_.
     written = {

@@ -17,8 +17,8 @@ jobs:
       fail-fast: false
       matrix:
         # All steps of tools/check except `tests`, which test.yml runs. The seeds depend on the date.
-        step: [debug, client, examples, system, containers, seeds, fuzzers, sanitizers, endurance, benchmarks,
-               packages, workflows]
+        step: [debug, client, examples, system, containers, kernels, pods, seeds, fuzzers, sanitizers, endurance,
+               benchmarks, packages, workflows]
     container:
       image: swift:6.3-bookworm
       # Docker's defaults block io_uring, mounts, namespaces, and the thread sanitizer's change of address
@@ -33,7 +33,7 @@ jobs:
           fetch-depth: 0
       # The checkout belongs to the runner's user, but the container runs as root.
       - run: git config --global --add safe.directory '*'
-      - if: contains(fromJSON('["system", "containers", "workflows"]'), matrix.step)
+      - if: contains(fromJSON('["system", "containers", "pods", "workflows"]'), matrix.step)
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -3,7 +3,7 @@
 #   kubectl apply --filename packaging/kubernetes/dmq.yaml
 #   kubectl rollout status statefulset/dmq
 #
-# Clients in the cluster use dmq-bootstrap.NAMESPACE.svc:9092. The image is that of packaging/Dockerfile.
+# Clients in the cluster use dmq-bootstrap.NAMESPACE.svc:9092. Both containers run the image of packaging/Dockerfile.
 apiVersion: v1
 kind: Service
 metadata:
@@ -105,7 +105,9 @@ spec:
                 "advertised.listeners=PLAINTEXT://$HOSTNAME.dmq.$NAMESPACE.svc:9092" \
                 controller.quorum.voters=1@dmq-0.dmq:9092,2@dmq-1.dmq:9092,3@dmq-2.dmq:9092 \
                 >/run/dmq/server.properties
-              while [ -e "/etc/dmq/maintenance/$HOSTNAME" ]; do sleep 2; done
+              held=/etc/dmq/maintenance/$HOSTNAME
+              [ ! -e "$held" ] || echo "the node waits until $HOSTNAME is gone from the ConfigMap dmq-maintenance"
+              while [ -e "$held" ]; do sleep 2; done
           resources:
             requests: {cpu: 250m, memory: 256Mi}
             limits: {memory: 2Gi}
@@ -201,12 +203,12 @@ spec:
                     is_replaced() {
                         local named
                         named=$(addresses "$HOSTNAME.$name")
-                        [ -n "$named" ] || return 1
-                        if grep --quiet --line-regexp --fixed-strings "$named" < <(addresses "$HOSTNAME"); then
+                        if [ -n "$named" ] && grep --quiet --line-regexp --fixed-strings "$named" < <(addresses "$HOSTNAME"); then
                             has_had_name=true
                             return 1
                         fi
-                        [[ $has_had_name || $SECONDS -gt 60 ]]
+                        # A successor that waits for the volume has no address yet.
+                        [[ $has_had_name || ($named && $SECONDS -gt 60) ]]
                     }
 
                     reported='' failures=0

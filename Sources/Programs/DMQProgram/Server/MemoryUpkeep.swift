@@ -1,5 +1,6 @@
 import Base
 import Broker
+import Settings
 import SystemIO
 
 /// Looks after the memory of a serving node, on a thread that serves no requests.
@@ -7,7 +8,8 @@ struct MemoryUpkeep {
     /// The time between two calls of `run`.
     static let intervalNanoseconds: UInt64 = 1_000_000_000
 
-    private var hugePages = HugePages()
+    private let node: BrokerNode
+    private var hugePages: HugePages?
     private var callCount = 0
     private var cpuSeconds = ProcessUsage.ofProcess().cpuSeconds
 
@@ -15,7 +17,12 @@ struct MemoryUpkeep {
     /// A node that uses less of a core gains nothing from huge pages, and keeps its memory small instead.
     private static let busyShare = 0.1
 
-    mutating func run(_ node: BrokerNode) {
+    init(_ node: BrokerNode) {
+        self.node = node
+        if node.configuration.settings[BrokerSettings.usesHugePages] { hugePages = HugePages() }
+    }
+
+    mutating func run() {
         // The first call returns the lists of all partitions that recovery has freed.
         if callCount % Self.callsPerRelease == 0 {
             node.releaseIdleMemory()

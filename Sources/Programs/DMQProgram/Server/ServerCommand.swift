@@ -164,8 +164,7 @@ enum ServerCommand {
             return 1
         }
         http?.begin(node)
-        let wait = { supervision.waitForStop(stopSignals, nanoseconds: $0) }
-        var signal = waitUntilServing(node, wait, supervision, logger)
+        var signal = waitUntilServing(node, stopSignals, supervision, logger)
         if signal == nil, node.isServing {
             if let id = configuration.newClusterID, id != node.clusterID {
                 logger.log(
@@ -179,7 +178,11 @@ enum ServerCommand {
             while signal == nil {
                 let choice = node.clusterChoice()
                 if case .join = choice { break }
-                signal = choice == .settled ? waitForStop(node, wait) : wait(checkNanoseconds)
+                if choice == .settled {
+                    signal = waitForStop(node, stopSignals)
+                } else {
+                    signal = stopSignals.wait(nanoseconds: checkNanoseconds)
+                }
             }
         }
         if signal == nil, case .join(let clusterID) = node.clusterChoice() {
@@ -201,15 +204,12 @@ enum ServerCommand {
 
     private static let checkNanoseconds: UInt64 = 50_000_000
 
-    /// Waits for some nanoseconds, and returns a signal that stops the node.
-    private typealias Wait = (UInt64) -> String?
-
     /// - Returns: the signal.
-    private static func waitForStop(_ node: BrokerNode, _ wait: Wait) -> String {
-        var upkeep = MemoryUpkeep()
+    private static func waitForStop(_ node: BrokerNode, _ signals: StopSignalReader) -> String {
+        var upkeep = MemoryUpkeep(node)
         while true {
-            upkeep.run(node)
-            if let signal = wait(MemoryUpkeep.intervalNanoseconds) { return signal }
+            upkeep.run()
+            if let signal = signals.wait(nanoseconds: MemoryUpkeep.intervalNanoseconds) { return signal }
         }
     }
 
@@ -217,14 +217,14 @@ enum ServerCommand {
     /// it waits. The wait also ends if the node is to start again in another cluster.
     /// - Returns: the signal that ended the wait early.
     private static func waitUntilServing(
-        _ node: BrokerNode, _ wait: Wait, _ supervision: Supervision, _ logger: Logger
+        _ node: BrokerNode, _ signals: StopSignalReader, _ supervision: Supervision, _ logger: Logger
     ) -> String? {
         let checksPerReport = 600
         // A node that finds the others at once has nothing to report.
         var untilReport = 20
         var choice = ClusterChoice.open
         while !node.isServing {
-            if let signal = wait(checkNanoseconds) { return signal }
+            if let signal = signals.wait(nanoseconds: checkNanoseconds) { return signal }
             if choice == .open { choice = node.clusterChoice() }
             if case .join = choice { break }
             untilReport -= 1

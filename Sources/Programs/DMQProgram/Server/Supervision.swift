@@ -1,12 +1,17 @@
 import Base
 import SystemIO
 
-/// What `dmq server` tells the manager of its service, such as systemd, and which signals it obeys.
+/// What `dmq server` tells the manager of its service, such as systemd.
 struct Supervision {
     private let manager = ServiceManager()
     private let logger: Logger
 
-    init(_ logger: Logger) { self.logger = logger }
+    init(_ logger: Logger) {
+        self.logger = logger
+        // A service has no terminal that could hang up. Scripts send the signal for a reload, and the manager
+        // would not start the node again.
+        if isService { StopSignals.ignoreHangUp() }
+    }
 
     var isService: Bool { manager != nil }
 
@@ -22,23 +27,5 @@ struct Supervision {
         } catch {
             logger.log(.warn, "service manager not notified", [LogField("reason", "\(error)")])
         }
-    }
-
-    /// Waits for a signal that stops the node. A service has no terminal that could hang up: SIGHUP asks it
-    /// to reload, and the manager would not start it again.
-    /// - Returns: its name; nil if there was none.
-    func waitForStop(_ signals: StopSignalReader, nanoseconds: UInt64) -> String? {
-        guard let signal = signals.wait(nanoseconds: nanoseconds, isLast: false) else { return nil }
-        guard isService, signal == "SIGHUP" else {
-            StopSignals.restoreDefaults()
-            return signal
-        }
-        logger.log(
-            .info, "signal ignored",
-            [
-                LogField("signal", signal),
-                LogField("hint", "certificates are reloaded by themselves; other settings need a restart"),
-            ])
-        return nil
     }
 }

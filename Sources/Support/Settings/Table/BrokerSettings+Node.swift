@@ -39,6 +39,10 @@ extension BrokerSettings {
         "dmq.io.back.end", default: .automatic,
         meaning: "the kernel interface for network and disk I/O; `auto` uses io_uring, or epoll if"
             + " io_uring is unavailable; before Linux 6.15 it uses epoll for the network")
+    public static let usesHugePages = BrokerSetting<Bool>(
+        "dmq.huge.pages.enable", default: true,
+        meaning:
+            "whether a busy node moves its heap to huge pages, which saves CPU time and takes more memory")
     static let leastMemoryBytes: Int64 = 128 << 20
     public static let memoryBytes = BrokerSetting<Int64>(
         "dmq.memory.bytes", default: -1, .atLeast(leastMemoryBytes, or: -1), .bytes,
@@ -63,7 +67,8 @@ extension BrokerSettings {
             processRoles.descriptor, nodeID.descriptor, brokerID.descriptor, rack.descriptor,
             logDirectories.descriptor, logDirectory.descriptor, metadataLogDirectory.descriptor,
             journalDirectory.descriptor, lostJournals.descriptor,
-            lanes.descriptor, backEnd.descriptor, memoryBytes.descriptor, requestMemoryBytes.descriptor,
+            lanes.descriptor, backEnd.descriptor, usesHugePages.descriptor, memoryBytes.descriptor,
+            requestMemoryBytes.descriptor,
             logFormat.descriptor, logLevel.descriptor,
         ])
 }

@@ -9,8 +9,10 @@ internal import Glibc
 public struct HugePages {
     /// The huge pages that the current pass has still to look at, by their addresses.
     private var pending: [UInt] = []
-    /// The resident memory at the last pass, or a smaller amount since.
-    private var knownByteCount = 0
+    /// Asking for these again would have the kernel interrupt other cores for nothing.
+    private var collapsed: Set<UInt> = []
+    /// The resident memory outside files at which the next pass begins.
+    private var dueByteCount = 0
 
     static let byteCount: UInt = 2 << 20
     /// glibc begins each heap except the first at a multiple of this.
@@ -21,27 +23,31 @@ public struct HugePages {
     /// The kernel may have to compact memory first, and the caller has other work.
     private static let turnNanoseconds: UInt64 = 200_000_000
 
-    /// Fails if the kernel offers none, or only far larger ones, as with pages of 64 KiB.
+    /// Fails if the kernel offers none, or only far larger ones, as with pages of 64 KiB. The call itself
+    /// would ignore both of the administrator's choices.
     public init?() {
         guard KernelText.content(of: Self.settingsPath + "hpage_pmd_size") == "\(Self.byteCount)\n",
-            !KernelText.content(of: Self.settingsPath + "enabled").split(separator: " ").contains(
-                "[never]\n"),
+            !Self.isNever("enabled"), !Self.isNever("defrag"),
             SystemCall.once({ madvise(nil, 0, Self.collapse) }) == nil
         else { return nil }
     }
 
+    private static func isNever(_ setting: String) -> Bool {
+        KernelText.content(of: settingsPath + setting).split(whereSeparator: \.isWhitespace).contains(
+            "[never]")
+    }
+
     /// Has the next `gather` look at all heaps. Call it after `ProcessHeap.releaseFreePages`, which splits
     /// huge pages.
-    public mutating func startOver() { knownByteCount = 0 }
+    public mutating func startOver() { (collapsed, dueByteCount) = ([], 0) }
 
     /// Begins a pass if the process has grown, and continues it for a limited time. A thread that touches a
     /// page while the kernel copies it waits for a fraction of a millisecond.
     public mutating func gather() {
-        let resident = ProcessResources.residentByteCount
-        knownByteCount = min(knownByteCount, resident)
-        if pending.isEmpty, resident >= knownByteCount + Int(Self.byteCount) {
-            pending = Self.candidates(inMaps: KernelText.content(of: "/proc/self/maps"))
-            knownByteCount = resident
+        let resident = ProcessResources.anonymousByteCount
+        if pending.isEmpty, resident >= dueByteCount {
+            let all = Self.candidates(inMaps: KernelText.content(of: "/proc/self/maps"))
+            (pending, dueByteCount) = (all.filter { !collapsed.contains($0) }, resident + Int(Self.byteCount))
         }
         let clock = SystemClock()
         let deadline = clock.monotonicNanoseconds() + Self.turnNanoseconds
@@ -49,9 +55,12 @@ public struct HugePages {
             guard let base = UnsafeMutableRawPointer(bitPattern: address), Self.isDense(base) else {
                 continue
             }
-            let error = SystemCall.once { madvise(base, Int(Self.byteCount), Self.collapse) }
-            // Memory is short or fragmented, and further attempts would only evict the page cache.
-            if error?.rawValue == ENOMEM { pending = [] }
+            switch SystemCall.once({ madvise(base, Int(Self.byteCount), Self.collapse) })?.rawValue {
+            case nil: collapsed.insert(address)
+            // The machine or the control group lacks memory, and further attempts would evict the page cache.
+            case ENOMEM, EBUSY: (pending, dueByteCount) = ([], .max)
+            default: break
+            }
         }
     }
 

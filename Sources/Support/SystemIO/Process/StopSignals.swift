@@ -10,7 +10,7 @@ public enum StopSignals {
     /// The end of a pipe to which the handler writes the signal's number.
     private static let writer = Atomic<Int32>(-1)
     /// SIGHUP stays ignored where it was: so `nohup` says that the program is to outlive its terminal.
-    private static let numbers = [SIGTERM, SIGINT] + (isIgnored(SIGHUP) ? [] : [SIGHUP])
+    private static var numbers: [Int32] { [SIGTERM, SIGINT] + (isIgnored(SIGHUP) ? [] : [SIGHUP]) }
 
     private static func isIgnored(_ number: Int32) -> Bool {
         var action = sigaction()
@@ -18,6 +18,9 @@ public enum StopSignals {
         return unsafeBitCast(action.__sigaction_handler.sa_handler, to: Int.self)
             == unsafeBitCast(SIG_IGN, to: Int.self)
     }
+
+    /// Has SIGHUP ignored for good, as `nohup` does.
+    public static func ignoreHangUp() { _ = signal(SIGHUP, SIG_IGN) }
 
     /// Sends SIGTERM to the process itself, which then ends in order.
     public static func raise() { kill(getpid(), SIGTERM) }
@@ -38,7 +41,7 @@ public enum StopSignals {
     }
 
     /// Has the next signal end the process at once, in case that the first does not.
-    public static func restoreDefaults() {
+    static func restoreDefaults() {
         // The kernel discards the signals for which process 1 has no handler.
         if FirstProcess.isThisProcess { setHandler { _exit(128 + $0) } } else { setHandler(SIG_DFL) }
     }

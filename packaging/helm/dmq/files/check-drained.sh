@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs before an upgrade that removes pods, and fails if one of their brokers has replicas.
+# Runs before an upgrade that removes pods, and fails if one of their brokers is not drained.
 # Arguments: the new number of pods, and the command that reaches dmq in the first one.
 set -euo pipefail
 count=$1 command=$2
@@ -9,9 +9,10 @@ brokers=$(dmq broker list --json --timeout 60s --config <(client_properties)) ||
     exit 1
 }
 status=0
-while read -r id replicas; do
-    ((id > count && replicas > 0)) || continue
-    echo "broker $id still has $replicas replicas. Move them first: $command broker drain $id --timeout 2h"
+while read -r id replicas state; do
+    # The count leaves out the topics that the user may not describe, but a drain also cordons its broker.
+    [[ $id -gt $count && ($replicas -gt 0 || ! $state =~ cordoned|drain|offline) ]] || continue
+    echo "broker $id is not drained. First run: $command broker drain $id --timeout 2h"
     status=1
-done < <(sed -n 's/^{"id":\([0-9]*\),.*"replicaCount":\([0-9]*\).*/\1 \2/p' <<<"$brokers")
+done < <(sed -n 's/^{"id":\([0-9]*\),.*"replicaCount":\([0-9]*\),"state":"\([^"]*\).*/\1 \2 \3/p' <<<"$brokers")
 exit $status

@@ -37,12 +37,12 @@ has_had_name=''
 is_replaced() {
     local named
     named=$(addresses "$HOSTNAME.$name")
-    [ -n "$named" ] || return 1
-    if grep --quiet --line-regexp --fixed-strings "$named" < <(addresses "$HOSTNAME"); then
+    if [ -n "$named" ] && grep --quiet --line-regexp --fixed-strings "$named" < <(addresses "$HOSTNAME"); then
         has_had_name=true
         return 1
     fi
-    [[ $has_had_name || $SECONDS -gt 60 ]]
+    # A successor that waits for the volume has no address yet.
+    [[ $has_had_name || ($named && $SECONDS -gt 60) ]]
 }
 
 reported='' failures=0
