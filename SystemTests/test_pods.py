@@ -175,14 +175,14 @@ def test_the_nodes_serve_a_renewed_certificate_without_a_restart(release):
         return {ssl.get_server_certificate((f"shop-dmq-{n}.shop-dmq.prod.svc", 9092)) for n in range(3)}
 
     containers = "kubectl get pods --output 'jsonpath={..containerID}'"
-    before = release.run(containers)
+    before = set(release.run(containers).split())
     with release.traffic():
         release.issue_certificate()
         renewed = {(release.folder / "tls.crt").read_text()}
         assert served() != renewed
         release.run(commands_under("A renewed certificate")[0])
         wait_for("the new certificate", lambda: served() == renewed, GUEST_SECONDS, pause=5)
-    assert release.run(containers) == before
+    assert set(release.run(containers).split()) == before
 
 
 def test_a_broker_is_added_and_goes_only_when_it_is_drained(release):

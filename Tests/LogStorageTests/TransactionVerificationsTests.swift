@@ -116,6 +116,15 @@ struct TransactionVerificationsTests {
         #expect(states.entry(of: one)?.producerEpoch == ProducerEpoch(1))
     }
 
+    @Test("a delayed batch of an earlier epoch does not hold up the open transaction")
+    func earlierEpoch() throws {
+        var states = ProducerStates()
+        try Request(&states, epoch: 4, sequence: 0).append(to: &states)
+        let delayed = Request(&states, epoch: 3, sequence: 0)
+        try Request(&states, epoch: 4, sequence: 1).append(to: &states)
+        #expect(throws: ProducerStateError.self) { try delayed.append(to: &states) }
+    }
+
     @Test("a marker makes the verification under way void")
     func marker() throws {
         var states = ProducerStates()

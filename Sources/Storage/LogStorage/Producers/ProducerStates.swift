@@ -228,7 +228,10 @@ public struct ProducerStates: Sendable {
     /// 0.
     private func checkVerifiedSequence(_ header: RecordBatchHeader, isKnown: Bool) throws(ProducerStateError)
     {
-        guard !verifications.isEmpty, let entry = verifications.entry(of: header.producerID) else { return }
+        // A delayed batch of an earlier epoch begins a verification too, which says nothing about this one.
+        guard !verifications.isEmpty, let entry = verifications.entry(of: header.producerID),
+            entry.producerEpoch >= header.producerEpoch
+        else { return }
         let mustBeginAtZero = entry.supportsEpochBump && !isKnown && header.baseSequence != SequenceNumber(0)
         if mustBeginAtZero || !header.baseSequence.isAtOrBefore(entry.lowestSequence) {
             throw .outOfOrderSequence(

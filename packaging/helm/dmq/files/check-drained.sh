@@ -4,15 +4,20 @@
 set -euo pipefail
 count=$1 command=$2
 
-brokers=$(dmq broker list --json --timeout 60s --config <(client_properties)) || {
-    echo "the cluster does not say whether its last brokers are drained. To remove them anyway, add --no-hooks."
-    exit 1
-}
-status=0
-while read -r id replicas state; do
-    # The count leaves out the topics that the user may not describe, but a drain also cordons its broker.
-    [[ $id -gt $count && ($replicas -gt 0 || ! $state =~ cordoned|drain|offline) ]] || continue
+for _ in 1 2 3; do
+    brokers=$(dmq broker list --json --timeout 60s --config <(client_properties)) || {
+        echo "the cluster does not say whether its last brokers are drained. To remove them anyway, add --no-hooks."
+        exit 1
+    }
+    undrained=()
+    while read -r id replicas state; do
+        # The count leaves out the topics that the user may not describe, but a drain also cordons its broker.
+        [[ $id -le $count || ($replicas -eq 0 && $state =~ cordoned|offline) ]] || undrained+=("$id")
+    done < <(sed -n 's/^{"id":\([0-9]*\),.*"replicaCount":\([0-9]*\),"state":"\([^"]*\).*/\1 \2 \3/p' <<<"$brokers")
+    # A broker that answers too late is listed without its cordon, so one round decides nothing.
+    ((${#undrained[@]})) || exit 0
+done
+for id in "${undrained[@]}"; do
     echo "broker $id is not drained. First run: $command broker drain $id --timeout 2h"
-    status=1
-done < <(sed -n 's/^{"id":\([0-9]*\),.*"replicaCount":\([0-9]*\),"state":"\([^"]*\).*/\1 \2 \3/p' <<<"$brokers")
-exit $status
+done
+exit 1
