@@ -27,7 +27,17 @@ def test_a_busy_node_gets_huge_pages_unless_its_setting_says_no(system):
 
     default, other = system.broker(), system.broker({"dmq.huge.pages.enable": "false"})
     for broker in (other, default):
-        load = ["produce", "-b", broker.address, "--partitions", 2000, "--keys", 100_000, "--record-bytes", 100]
+        load = [
+            "produce",
+            "-b",
+            broker.address,
+            "--partitions",
+            2000,
+            "--keys",
+            100_000,
+            "--record-bytes",
+            100,
+        ]
         assert system.run(system.dmq.with_name("dmq-bench"), *load, "--duration", "4s").status == 0
     wait_for("huge pages", lambda: huge_kibibytes(default) >= 4096, seconds=5)
     assert huge_kibibytes(other) == 0

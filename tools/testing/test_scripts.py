@@ -46,9 +46,9 @@ class ScriptTests(unittest.TestCase):
         for line in (f"passed +tests +on {self.commit}\n", "FAILED +seeds", "not run +benchmarks"):
             self.assertRegex(status, line)
         self.shell("rm .build/on-*; tools/check")
-        self.assertEqual(self.calls, ["seeds", "bench", "package", "test-packages", "actionlint"])
+        self.assertEqual(self.calls, ["seeds", "test", "bench", "package", "test-packages", "actionlint"])
         self.shell("tools/check seeds && tools/check --status")
-        self.assertEqual(self.calls, ["seeds"])
+        self.assertEqual(self.calls, ["seeds", "test"])
 
     def test_a_result_holds_only_for_its_sources_and_variables(self):
         self.shell("echo a >source; tools/check; git add .; git commit -qm b; tools/check --status")
