@@ -125,8 +125,8 @@ def test_the_service_reports_a_failed_start_and_survives_sighup(guest):
     guest.configure("num.partitions=many")
     assert guest.attempt("systemctl restart dmq").status != 0
 
-    guest.configure(data="/home/dmq")
-    guest.run("install -d -o dmq /home/dmq; systemctl stop dmq; systemctl reset-failed")
+    guest.configure(data="/home")
+    guest.run("install -d -o dmq /home; systemctl stop dmq; systemctl reset-failed")
     checked = guest.attempt(f"dmq server --check --config {SETTINGS}")
     assert checked.status == 1 and "ProtectHome=false" in checked.output
     assert guest.attempt("systemctl restart dmq").status != 0

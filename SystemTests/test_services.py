@@ -57,7 +57,7 @@ def test_sighup_stops_a_node_that_is_no_service(system, monkeypatch):
 @pytest.mark.parametrize("manager", ["path"], indirect=True)
 def test_a_service_names_the_setting_that_hides_its_directory(system, manager):
     hiding = 'mount -t tmpfs -o ro none /home && exec "$@"'
-    server = [system.dmq, "server", "--listen", "127.0.0.1:0", "--data-dir", "/home/dmq"]
+    server = [system.dmq, "server", "--listen", "127.0.0.1:0", "--data-dir", "/home"]
     # The checkout may be below /home, so the program is opened first.
     finished = system.run(
         *OWN_MOUNTS, "bash", "-c", f"exec 7<$0; {hiding}", system.dmq, "/dev/fd/7", *server[1:]

@@ -46,7 +46,7 @@ def test_every_system_test_is_selected_by_a_workflow(system):
     # The step `endurance` runs those marked earlier, through tools/test-upgrade.
     markers = ["not release or kafka or karapace or earlier"]
     for step in steps_of_workflows():
-        markers += re.findall(r"tools/system-tests --forbid-skips -m '(.+)'$", STEPS[step], re.M)
+        markers += re.findall(r"tools/system-tests --forbid-skips[\\\s]+-m '(.+)'$", STEPS[step], re.M)
         markers += re.findall(r"tools/guest-tests (\w+)$", STEPS[step], re.M)
     selected = collect("-m", " or ".join(f"({each})" for each in markers))
     assert sorted(collect("-m", "") - selected) == []
