@@ -5,6 +5,7 @@ import signal
 from pathlib import Path
 
 import pytest
+from confluent_kafka import Producer
 
 from bench_runs import BRIEF, Run, bench, names, write
 from cheating_proxy import Cheat, Cheater, RequestProxy
@@ -233,25 +234,70 @@ def test_a_machine_keeps_its_result_when_the_other_one_dies(system):
     assert "check" not in result
 
 
+class MeetingTopic:
+    NAME = "dmq-bench-meeting-default"
+
+    def __init__(self, system, address):
+        self.system, self.address = system, address
+
+    def records(self):
+        read = self.system.run(self.system.dmq, "consume", self.NAME, "--exit", "--json", "-b", self.address)
+        return [json.loads(line) for line in read.output.splitlines() if line.startswith("{")]
+
+    def senders(self, step, start=0):
+        keys = [record["key"].split() for record in self.records()[start:]]
+        return [key[0] for key in keys if key[1:2] == [str(step)]]
+
+    def write(self, key, value="", count=1):
+        producer = Producer({"bootstrap.servers": self.address})
+        for _ in range(count):
+            producer.produce(self.NAME, value, key)
+        assert producer.flush(60) == 0
+
+
 @pytest.mark.seconds(10)
-def test_machines_meet_although_the_one_that_made_their_topic_has_left(system):
+@pytest.mark.parametrize("successor", ["empty", "shorter", "longer"])
+def test_machines_meet_although_the_one_that_made_their_topic_has_left(system, successor):
+    """`successor` is the topic that a waiting machine finds. Unless empty, it has the list of members."""
     broker = system.broker()
     words = ["run", "latency", "--machines", 3, *BRIEF, "-b", broker.address]
-
-    def greeters():
-        command = ["consume", "dmq-bench-meeting-default", "--exit", "--json", "-b", broker.address]
-        lines = system.run(system.dmq, *command).output.splitlines()
-        return {json.loads(line)["key"].split()[0] for line in lines if line.startswith("{")}
-
+    topic, greeting, listing = MeetingTopic(system, broker.address), 0, 1
     first = Run(system, *words)
-    eventually(greeters)
+    first_id = eventually(lambda: topic.senders(greeting))[0]
     runs = [Run(system, *words, "-o", "1.json")]
-    eventually(lambda: len(greeters()) == 2)
+    (waiting_id,) = eventually(lambda: set(topic.senders(greeting)) - {first_id})
+    if successor != "empty":
+        topic.write("other", count=1000)
+        end = len(topic.records())
+        eventually(lambda: topic.senders(greeting, end).count(waiting_id) > 2)
+        runs[0].signal(signal.SIGSTOP)
     first.signal(signal.SIGINT)
     first.wait(130)
     runs += [Run(system, *words, "-o", f"{number}.json") for number in (2, 3)]
+    if successor != "empty":
+        # Its producer can greet in the new topic, and be chosen for that, before it has noticed anything.
+        present = eventually(lambda: len(ids := {waiting_id, *topic.senders(greeting)}) == 3 and ids)
+        members = sorted(present, key=int)
+        topic.write(f"{members[0]} {listing} 0 1", json.dumps({"members": members}))
+        topic.write("other", count=2000 if successor == "longer" else 0)
+        runs[0].signal(signal.SIGCONT)
     for run in runs:
         run.wait()
+    assert names(system, broker.address, "topic") == []
+
+
+def test_the_last_machine_that_gives_up_removes_the_topic(system):
+    broker = system.broker()
+    words = ["run", "latency", "--machines", 3, "-b", broker.address]
+    topic = MeetingTopic(system, broker.address)
+    runs = [Run(system, *words)]
+    eventually(topic.records)
+    runs.append(Run(system, *words))
+    eventually(lambda: len(set(topic.senders(0))) == 2)
+    for run in runs:
+        eventually(topic.records)
+        run.signal(signal.SIGINT)
+        run.wait(130)
     assert names(system, broker.address, "topic") == []
 
 

@@ -62,11 +62,13 @@ final class Conductor {
     func eraseStatus() { status?.erase() }
 
     /// Waits for the other machines.
-    func meet(at topic: String, count: Int, purpose: [String]) async throws {
-        let meeting = try await Meeting(client.configuration, topic: topic, isSignalled: isSignalled)
+    func meet(at topic: String, _ place: MeetingPlace, count: Int, purpose: [String]) async throws {
+        let visit = try await place.visit(topic)
+        let meeting = try Meeting(client.configuration, visit, id: place.machineID, isSignalled: isSignalled)
         do {
             try await meeting.assemble(count: count, purpose: purpose) { present in
                 if isSignalled() { throw LoadError.interrupted }
+                try await place.checkLasts(visit)
                 show("waiting for machines: \(present) of \(count) are here")
             }
         } catch {

@@ -117,13 +117,17 @@ package final class LoadRun {
                 try await conductor.together("connecting") { [meetingPlace, workload] in
                     try await meetingPlace.create(topic, replicaCount: workload.replicaCount)
                 }
-                try await conductor.meet(at: topic, count: setup.machineCount, purpose: setup.purpose)
+                try await conductor.meet(
+                    at: topic, meetingPlace, count: setup.machineCount, purpose: setup.purpose)
                 return await meetingPlace.adoptSuccessor(of: topic)
             } catch let error as ClientError
                 where attempt < Self.meetingAttemptCount && error.meansTopicIsGone
             {
                 // The machine that had made it has given up, or has ended an earlier run.
                 try await client.pause(milliseconds: 500)
+            } catch LoadError.interrupted {
+                await meetingPlace.adoptSuccessor(of: topic)
+                throw LoadError.interrupted
             }
         }
     }

@@ -22,11 +22,13 @@ final class Meeting {
 
     private let client: Client
     private let topic: String
+    /// The senders of greetings before this offset may have left.
+    private let freshOffset: Offset
     private let isSignalled: @Sendable () -> Bool
     private let producer: Producer
     private let consumer: Consumer
     private let clock = SystemClock()
-    private let id = SystemRandom.seed()
+    private let id: UInt64
     /// The machines' IDs in the order of their places.
     private var members: [UInt64] = []
     private var step = Meeting.listStep
@@ -37,25 +39,24 @@ final class Meeting {
     var machineCount: Int { members.count }
     var runID: UInt64 { members[0] }
 
-    init(_ access: ClientConfiguration, topic: String, isSignalled: @escaping @Sendable () -> Bool)
-        async throws
-    {
+    init(
+        _ access: ClientConfiguration, _ visit: MeetingPlace.Visit, id: UInt64,
+        isSignalled: @escaping @Sendable () -> Bool
+    ) throws {
+        (self.id, topic, freshOffset) = (id, visit.partition.topic, visit.end)
         // A client of its own ends with the meeting, before its producer could make the topic again.
         (client, self.isSignalled) = (try Client(access), isSignalled)
         var configuration = ProducerConfiguration()
         configuration.lingerMilliseconds = 0
-        (self.topic, producer, consumer) = (topic, try Producer(client, configuration), try Consumer(client))
-        let partition = TopicPartition(topic: topic, partition: 0)
-        // Earlier records are from earlier runs.
-        let end = try await client.offsets([partition], .latest)[partition]?.offset ?? .zero
-        consumer.assign([partition: .offset(end)])
+        (producer, consumer) = (try Producer(client, configuration), try Consumer(client))
+        consumer.assign([visit.partition: visit.start])
     }
 
     /// Waits until so many machines have come.
     /// - Parameters:
     ///   - purpose: must be the same on all of them.
     ///   - waiting: gets the number of those that are there, and may throw to give up.
-    func assemble(count: Int, purpose: [String], waiting: (Int) throws -> Void) async throws {
+    func assemble(count: Int, purpose: [String], waiting: (Int) async throws -> Void) async throws {
         var (seen, nextGreeting): ([UInt64: UInt64], UInt64) = ([:], 0)
         var hasListed = false
         while members.isEmpty {
@@ -74,6 +75,7 @@ final class Meeting {
                 seen[sender] = clock.monotonicNanoseconds()
             }
             seen = seen.filter { $0.value + Self.absenceNanoseconds > now }
+            try await waiting(max(1, seen.count))
             if members.isEmpty, !hasListed, seen.count >= count, seen.keys.min() == id {
                 hasListed = true
                 let list = seen.keys.sorted().prefix(count)
@@ -81,7 +83,6 @@ final class Meeting {
                     $0.array("members") { for id in list { $0.value("\(id)") } }
                 }
             }
-            try waiting(max(1, seen.count))
         }
         guard members.contains(id) else {
             throw LoadError.cluster("\(members.count) other machines have begun the run at topic \(topic)")
@@ -118,6 +119,8 @@ final class Meeting {
         if waits {
             _ = try await gather { _ in }
         } else {
+            // A fetch from the removed topic would ask for its metadata, and so make it again.
+            consumer.assign([:])
             try await send(step: step + 1) { _ in }
             try await producer.flush()
         }
@@ -171,7 +174,8 @@ final class Meeting {
                 let list = JSONValue(parsing: record.value ?? [])?["members"]?.array ?? []
                 members = list.compactMap { $0.text.flatMap { UInt64($0) } }
             } else if members.isEmpty
-                ? step == Self.greetingStep : step > Self.listStep && members.contains(sender)
+                ? step == Self.greetingStep && record.offset >= freshOffset
+                : step > Self.listStep && members.contains(sender)
             {
                 let earlier = part == 0 ? [] : inbox[step]?[sender]?.bytes ?? []
                 inbox[step, default: [:]][sender] = (earlier + (record.value ?? []), part == partCount - 1)

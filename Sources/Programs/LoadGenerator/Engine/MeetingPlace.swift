@@ -2,15 +2,29 @@ import Base
 import DMQClient
 internal import KafkaProtocol
 import RecordFormat
+import SystemIO
 
 /// The topic at which load machines meet. The machine that has made it removes it.
 final class MeetingPlace: Sendable {
+    /// One attempt to meet. Each begins to read where this machine first arrived, because the others may
+    /// have chosen it for a greeting of an earlier attempt.
+    struct Visit {
+        let partition: TopicPartition
+        let topicID: TopicID?
+        let start: StartPosition
+        /// Where the log ended when the attempt began.
+        let end: Offset
+    }
+
+    let machineID = SystemRandom.seed()
     let topics: OwnTopics
+    private let client: Client
     private let admin: Admin
+    private let arrival = Locked<(topicID: TopicID?, offset: Offset)?>(nil)
     /// The topic ID that the topic had when it was first seen.
     private let firstID = Locked<TopicID?>(nil)
 
-    init(_ client: Client) { (topics, admin) = (OwnTopics(client), Admin(client)) }
+    init(_ client: Client) { (self.client, topics, admin) = (client, OwnTopics(client), Admin(client)) }
 
     /// Makes the topic, unless another machine has.
     func create(_ name: String, replicaCount: Int16?) async throws {
@@ -23,11 +37,36 @@ final class MeetingPlace: Sendable {
         firstID.withLock { $0 = $0 ?? id }
     }
 
+    func visit(_ name: String) async throws -> Visit {
+        let partition = TopicPartition(topic: name, partition: 0)
+        let topicID = try await admin.describeTopics([name])[name]?.get().id
+        let end = try await client.offsets([partition], .latest)[partition]?.offset ?? .zero
+        // Records before the first arrival are from earlier runs.
+        let first = arrival.withLock { known in
+            let first = known ?? (topicID, end)
+            known = first
+            return first
+        }
+        let start: StartPosition = first.topicID == topicID ? .offset(first.offset) : .earliest
+        return Visit(partition: partition, topicID: topicID, start: start, end: end)
+    }
+
+    /// Throws if the topic has a successor, in which a consumer would go on at its old offset.
+    func checkLasts(_ visit: Visit) async throws(ClientError) {
+        let name = visit.partition.topic
+        guard let current = await currentID(of: name), current != visit.topicID else { return }
+        throw .unknownPartition(topic: name, partition: nil, reason: "it was deleted and created again")
+    }
+
+    private func currentID(of name: String) async -> TopicID? {
+        let probe = admin.within(milliseconds: OwnTopics.probeMilliseconds)
+        return try? await probe.describeTopics([name])[name]?.get().id
+    }
+
     /// The machine that has made the topic may have given up and removed it. Its successor was made for this
     /// meeting, perhaps by the producer of a machine that has not noticed.
     func adoptSuccessor(of name: String) async {
-        let probe = admin.within(milliseconds: OwnTopics.probeMilliseconds)
-        guard case .success(let topic)? = try? await probe.describeTopics([name])[name] else { return }
-        if firstID.withLock({ $0 != nil && $0 != topic.id }) { topics.adopt([name]) }
+        guard let current = await currentID(of: name) else { return }
+        if firstID.withLock({ $0 != nil && $0 != current }) { topics.adopt([name]) }
     }
 }
