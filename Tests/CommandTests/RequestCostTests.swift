@@ -12,6 +12,9 @@ struct RequestCostTests {
             "produce": 270, "fetch": 330, "both": 650, "both, session": 665,
         ]
 
+        /// What an idle node allocates in a second. A slower machine has more of it in each request.
+        private static let timerAllocations = 30.0
+
         /// Runs the benchmark, and checks its allocations.
         /// - Parameter tailAllowance: further allocations for each small append to a partition.
         private func costs(_ options: [String] = [], tailAllowance: Double = 0) throws -> [NSDictionary] {
@@ -24,9 +27,10 @@ struct RequestCostTests {
                 // The kernel may evict stored batches once they are synced, and loading them allocates.
                 let isStored = cost["request"] as? String == "fetch" && cost["batch"] as? String != "1 record"
                 if isStored && options.contains("synced") { continue }
-                // Six large batches fill a buffer, and the next buffer has an object. The rest is for timers.
+                // Six large batches fill a buffer, and the next buffer has an object.
                 let fillsBuffer = cost["batch"] as? String != "1 record" && cost["partitions"] as? Int == 6
                 var limit = fillsBuffer ? 1.5 : 0.5
+                limit += Self.timerAllocations * (try #require(cost["nanoseconds"] as? Double)) / 1e9
                 if cost["batch"] as? String == "1 record" && cost["request"] as? String != "fetch" {
                     limit += tailAllowance * Double(try #require(cost["partitions"] as? Int))
                 }

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+import SystemIO
 internal import TextFormats
 
 /// `dmq-bench broker requests`: what a request costs the server in user space. Other load on the machine
@@ -13,6 +14,7 @@ struct RequestCostCommand {
     private struct Series {
         let cost: CallProfile
         let count: Int
+        let nanoseconds: UInt64
 
         var allocationsPerRequest: Double { Double(cost.allocations) / Double(count) }
     }
@@ -62,7 +64,7 @@ struct RequestCostCommand {
                 for (name, request) in kinds {
                     try server.pinRecords(of: topic, partitionCount: partitionCount)
                     let series = try measure(server, count: count, request)
-                    show(name, shape.name, partitionCount, series.cost, of: series.count, &table)
+                    show(name, shape.name, partitionCount, series, &table)
                 }
             }
         }
@@ -75,8 +77,10 @@ struct RequestCostCommand {
     private func measure(_ server: ProfiledServer, count: Int, _ request: () throws -> Void) throws -> Series
     {
         func series(of count: Int) throws -> Series {
+            let start = SystemClock().monotonicNanoseconds()
             for _ in 0..<count { try request() }
-            return Series(cost: try server.takeProfile(), count: count)
+            let cost = try server.takeProfile()
+            return Series(cost: cost, count: count, nanoseconds: SystemClock().monotonicNanoseconds() - start)
         }
         _ = try series(of: Self.warmUpCount)
         var best = try series(of: count)
@@ -91,10 +95,10 @@ struct RequestCostCommand {
     }
 
     private func show(
-        _ kind: String, _ batch: String, _ partitionCount: Int, _ cost: CallProfile, of requestCount: Int,
-        _ table: inout TextTable
+        _ kind: String, _ batch: String, _ partitionCount: Int, _ series: Series, _ table: inout TextTable
     ) {
-        func each(_ count: Int) -> Double { Double(count) / Double(requestCount) }
+        let cost = series.cost
+        func each(_ count: Int) -> Double { Double(count) / Double(series.count) }
         if options.suite.writesJSON {
             var json = JSONText()
             json.object { json in
@@ -105,6 +109,8 @@ struct RequestCostCommand {
                 json.field("allocations", each(cost.allocations))
                 json.field("references", each(cost.references))
                 json.field("accessChecks", each(cost.accessChecks))
+                // The counts include what the server's timers did in this time.
+                json.field("nanoseconds", each(Int(series.nanoseconds)))
             }
             return print(json.text)
         }
