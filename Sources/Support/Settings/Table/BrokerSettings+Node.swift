@@ -40,9 +40,9 @@ extension BrokerSettings {
         meaning: "the kernel interface for network and disk I/O; `auto` uses io_uring, or epoll if"
             + " io_uring is unavailable; before Linux 6.15 it uses epoll for the network")
     public static let usesHugePages = BrokerSetting<Bool>(
-        "dmq.huge.pages.enable", default: true,
-        meaning:
-            "whether a busy node moves its heap to huge pages, which saves CPU time and takes more memory")
+        "dmq.huge.pages.enable", default: false,
+        meaning: "whether a busy node moves its heap to huge pages; with thousands of partitions this saves"
+            + " a tenth of the CPU time, but each move can delay requests by milliseconds")
     static let leastMemoryBytes: Int64 = 128 << 20
     public static let memoryBytes = BrokerSetting<Int64>(
         "dmq.memory.bytes", default: -1, .atLeast(leastMemoryBytes, or: -1), .bytes,

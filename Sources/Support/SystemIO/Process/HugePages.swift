@@ -42,7 +42,7 @@ public struct HugePages {
     public mutating func startOver() { (collapsed, dueByteCount) = ([], 0) }
 
     /// Begins a pass if the process has grown, and continues it for a limited time. A thread that touches a
-    /// page while the kernel copies it waits for a fraction of a millisecond.
+    /// page while the kernel copies it waits, in a virtual machine for several milliseconds.
     public mutating func gather() {
         let resident = ProcessResources.anonymousByteCount
         if pending.isEmpty, resident >= dueByteCount {
