@@ -7,6 +7,7 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import WITHOUT_BALANCER, Cluster
+from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
 # Fencing would remove the broker from the metadata, which ends the requests to it anyway.
@@ -53,3 +54,14 @@ def test_commands_follow_a_paused_leader_and_coordinator(system):
     for _, log in readers:
         records = [line for line in log.read_text().splitlines() if not line.startswith("dmq: ")]
         assert records == ["before", "during"]
+
+
+@pytest.mark.seconds(8)
+def test_the_list_of_brokers_names_one_that_cannot_be_asked_for_its_cordon(system):
+    cluster = Cluster(system, voters=1)
+    cluster.launch(2, {"advertised.listeners": f"PLAINTEXT://127.0.0.1:{free_port()}"})
+
+    def listed():
+        return system.run(system.dmq, "broker", "list", "-b", cluster.addresses[1]).output
+
+    eventually(lambda: "broker 2 does not answer, so it may be cordoned" in listed())

@@ -53,8 +53,26 @@ public enum Cordon {
     /// The cordoned ones of some brokers. Brokers that are offline or do not respond are missing.
     public static func brokers(among brokers: [ClusterDescription.Broker], _ admin: Admin) async -> Set<Int32>
     {
-        let values = await admin.values(of: setting, atBrokers: brokers.filter { !$0.isFenced }.map(\.id))
-        return Set(values.filter { $0.value == allDirectories }.keys)
+        await survey(among: brokers, admin).cordoned
+    }
+
+    /// As `brokers`, and also those that are online but could not be reached.
+    package static func survey(among brokers: [ClusterDescription.Broker], _ admin: Admin) async -> (
+        cordoned: Set<Int32>, silent: [Int32]
+    ) {
+        let online = brokers.filter { !$0.isFenced }.map(\.id)
+        let answers = await admin.askEach(online) { (admin, broker) throws(ClientError) in
+            try await admin.describeSettings(of: .broker(broker), names: [setting]).first?.value
+        }
+        var (cordoned, silent): (Set<Int32>, [Int32]) = ([], [])
+        for (broker, answer) in answers {
+            switch answer {
+            case .success(let value): if value == allDirectories { cordoned.insert(broker) }
+            case .failure(.link(let error)) where error.isRetriable: silent.append(broker)
+            case .failure: break
+            }
+        }
+        return (cordoned, silent)
     }
 
     /// The brokers that accept new replicas, with their racks; the rack is empty for a broker without one.

@@ -150,9 +150,12 @@ enum BrokerCommand {
     {
         let cluster = try await admin.describeCluster(includesFenced: true)
         let topics = try await admin.describeTopics().values.compactMap { try? $0.get() }
-        let cordoned = await Cordon.brokers(among: cluster.brokers, admin)
+        let (cordoned, silent) = await Cordon.survey(among: cluster.brokers, admin)
         let outage = await admin.lostMajority(cluster)
         if let outage { Terminal.complain(outage.line) }
+        for broker in silent where outage == nil {
+            Terminal.complain("broker \(broker) does not answer, so it may be cordoned")
+        }
         var rows: [Row] = []
         for broker in cluster.brokers {
             let isMissing = outage?.nodes.contains(broker.id) ?? false
