@@ -99,6 +99,35 @@ def test_a_volume_that_had_tls_does_not_start_without_it(system, pod, snapshots)
     assert system.run(*pod.command("prepare.sh")).status == 0
 
 
+@pytest.mark.parametrize("obstacle", ["damaged snapshot", "image before 0.6.0"])
+def test_tls_is_kept_also_where_the_metadata_cannot_be_decoded(system, pod, obstacle):
+    certificates, data = system.new_path("certificates"), pod.root / "var/lib/dmq/data"
+    make_certificates(system, certificates)
+    settings = {
+        "listeners": "NODES://127.0.0.1:0,CLIENTS://127.0.0.1:0",
+        # The chart's ports, at a name that leads nowhere.
+        "advertised.listeners": "NODES://shop-0.invalid:9093,CLIENTS://shop-0.invalid:9092",
+        "listener.security.protocol.map": "NODES:SSL,CLIENTS:SSL",
+        "inter.broker.listener.name": "NODES",
+        "metadata.log.max.record.bytes.between.snapshots": 1,
+    }
+    broker = system.broker(settings | stores(certificates), data)
+
+    def snapshots():
+        files = data.glob("__cluster_metadata-0/*.checkpoint")
+        return [file for file in files if b"CLIENTS" in file.read_bytes()]
+
+    wait_for("a snapshot with the broker", snapshots)
+    broker.kill()
+    if obstacle == "damaged snapshot":
+        max(snapshots()).write_bytes(b"")
+    else:
+        pod.stand_in("dmq-dump-log", "exit 2")
+    pod.choose("PLAINTEXT")
+    refused = system.run(*pod.command("prepare.sh"))
+    assert refused.status == 1 and "the cluster used SSL" in refused.output
+
+
 def test_a_pod_in_maintenance_has_its_settings_and_waits(system, pod):
     pod.choose("PLAINTEXT")
     key = pod.root / "etc/dmq/maintenance/shop-0"
@@ -117,6 +146,23 @@ def test_commands_in_a_pod_present_a_certificate_where_it_is_required(system, po
     broker = system.broker(listener("SSL") | stores(volume) | {"ssl.client.auth": "required"})
     pod.variables |= {"PROTOCOL": "SSL", "DMQ_BOOTSTRAP": broker.address, "CLIENT_CERTIFICATE": "true"}
     assert system.run(*pod.command("check-drained.sh", 1, "dmq")).status == 0
+
+
+def test_the_probes_pass_where_all_listeners_require_a_certificate(system, pod):
+    volume = pod.root / "etc/dmq/tls"
+    deliver(system, volume, "..first")
+    broker = system.broker(listener("SSL") | stores(volume) | {"ssl.client.auth": "required"})
+    probe = re.search(r"command: (\[curl,.*?\])", (FILES.parent / "templates/_pod.tpl").read_text(), re.S)[1]
+    probe = probe.replace("/etc/dmq/tls", str(volume)).replace("127.0.0.1:9092", broker.address)
+    command = yaml.safe_load(probe.replace("{{ .path }}", "/health/ready"))
+    wait_for("the probe", lambda: system.run(*command).status == 0, seconds=20)
+    assert system.run(*command[: command.index("--cert")], command[-1]).status != 0
+
+
+def test_no_pod_goes_if_the_list_of_brokers_cannot_be_read(system, pod):
+    pod.stand_in("dmq", "echo '{\"broker\":2}'")
+    refused = system.run(*pod.command("check-drained.sh", 1, "dmq"))
+    assert refused.status == 1 and "does not say whether" in refused.output
 
 
 def test_pods_may_go_only_when_their_brokers_are_drained(system, pod):

@@ -137,11 +137,11 @@ spec:
                 --set "controller.quorum.voters=1@dmq-0.dmq:9092,2@dmq-1.dmq:9092,3@dmq-2.dmq:9092"
           ports:
             - {name: kafka, containerPort: 9092}
-          # After a crash, recovery of large logs takes up to 10 minutes before a node responds.
+          # After a crash, a node responds only when it has recovered its logs. That may take a day.
           startupProbe:
             httpGet: {path: /health/live, port: kafka}
             periodSeconds: 2
-            failureThreshold: 300
+            failureThreshold: 43200
             terminationGracePeriodSeconds: 60
           livenessProbe:
             httpGet: {path: /health/live, port: kafka}

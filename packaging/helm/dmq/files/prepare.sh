@@ -42,6 +42,11 @@ last_protocol() {
         dmq-dump-log --print-data-log --json --offset "$offset" "$folder"/*.log || true
     } 2>/dev/null | sed -n '/"type":"registerBroker"/s/.*"name":"NODES",[^}]*"securityProtocol":\([0-3]\).*/\1/p' |
         tail -n 1)
+    # The snapshot may be damaged, and before 0.6.0 dmq-dump-log decodes no metadata. In the bytes of a
+    # RegisterBrokerRecord, the protocol of NODES follows the port 9093 and precedes the name CLIENTS.
+    [ -n "$number" ] || number=$(LC_ALL=C grep --text --no-filename --no-messages --only-matching --perl-regexp \
+        '\x23\x85\x00\K[\x00-\x03](?=\x00\x08CLIENTS)' "${snapshots[@]}" "$folder"/*.log |
+        tail -n 1 | od -A n -N 1 -t u1) || true
     [ -z "$number" ] || echo "${protocols[number]}"
 }
 

@@ -107,10 +107,10 @@ spec:
             {{- if $external.type }}
             - {name: external, containerPort: 9094}
             {{- end }}
-          # After a crash, recovery of large logs takes up to 10 minutes before a node responds.
+          # After a crash, a node responds only when it has recovered its logs. That may take a day.
           startupProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/live") | nindent 12 }}
             periodSeconds: 2
-            failureThreshold: 300
+            failureThreshold: 43200
             terminationGracePeriodSeconds: 60
           livenessProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/live") | nindent 12 }}
             periodSeconds: 10
