@@ -96,6 +96,29 @@ def test_a_wrong_profile_is_refused(system, profile):
         pass
 
 
+@pytest.mark.seconds(15)
+@pytest.mark.parametrize("is_apart", [False, True], ids=["inside", "apart"])
+def test_log_dirs_says_when_the_journal_lacks_a_faster_volume(system, is_apart):
+    with limited_volume(system, "3000,2,700") as volume:
+        if is_apart:
+            broker = system.broker({"dmq.journal.dir": volume.path / "journal"})
+        else:
+            broker = system.broker({}, volume.path / "data")
+
+        def listed():
+            return system.run(system.dmq, "log-dirs", "-b", broker.address).output
+
+        advice = "its own volume, which is at its limit" if is_apart else "would help: set dmq.journal.dir"
+        assert advice not in listed()
+        words = "produce --partitions 100 --keys 10000 --rate 8000 --duration 1h --buffer 1MiB"
+        load, _ = system.start(
+            "load", system.dmq.with_name("dmq-bench"), *words.split(), "-b", broker.address
+        )
+        eventually(lambda: advice in listed())
+        load.kill()
+        broker.kill()
+
+
 def test_ratios_are_those_of_the_same_round():
     rounds = [{"a": {"x": own}, "b": {"x": base}} for own, base in [(1, 2), (2, 1), (6, 3)]]
     assert table(rounds).endswith("| x | 2.00 (1.00..6.00) | 2.00 (1.00..3.00) | 2.00 (0.50..2.00) |")

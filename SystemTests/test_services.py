@@ -65,6 +65,16 @@ def test_a_service_names_the_setting_that_hides_its_directory(system, manager):
     assert finished.status == 1 and "ProtectHome=false" in finished.output
 
 
+def test_a_container_that_cannot_write_its_folder_gets_the_command_for_the_host(system):
+    folder = system.new_path("bound")
+    folder.mkdir()
+    # The folder belongs to root, as one that Docker has made. The namespace has no other user.
+    closing = 'mount -t tmpfs -o ro none "$0" && exec "$@"'
+    server = [system.dmq, "server", "--listen", "127.0.0.1:0", "--data-dir", folder]
+    finished = system.run(*OWN_MOUNTS, "bash", "-c", closing, folder, "env", "DMQ_IN_IMAGE=true", *server)
+    assert finished.status != 0 and "chown -R 0:0 FOLDER" in finished.output
+
+
 def children(process):
     return [
         int(word)
