@@ -14,6 +14,9 @@ extension BrokerConfiguration {
     /// `log.dirs`, followed by `metadataOnlyPath`.
     public var allDirectoryPaths: [String] { directoryPaths + [metadataOnlyPath].compactMap { $0 } }
 
+    /// All directories in which the node writes.
+    public var storagePaths: [String] { allDirectoryPaths + [journalPath].compactMap(\.self) }
+
     /// Applies `metadata.log.dir`, unless another log directory has the metadata log. Releases before 0.5.0
     /// kept it in `log.dirs` despite the setting, and the node's partitions belong to that log.
     /// - Parameter path: the value of the setting as an absolute path.

@@ -29,8 +29,3 @@ struct DirectoryList {
             + "are served, but it gets no new partitions. Replace the empty entry by \(path)"
     }
 }
-
-extension BrokerConfiguration {
-    /// All directories in which the node writes.
-    var storagePaths: [String] { allDirectoryPaths + [journalPath].compactMap(\.self) }
-}

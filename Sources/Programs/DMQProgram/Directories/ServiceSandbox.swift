@@ -32,9 +32,12 @@ enum ServiceSandbox {
     }
 
     /// Like `obstacle`, within a service, whose unit may have been changed.
-    static func presentObstacle(to path: String) -> String? {
-        guard let mount = MountTable.current?.mount(of: DataPlaces.resolved(path)) else { return nil }
-        // systemd hides a folder below a read-only mount.
-        return mount.isReadOnly || MountTable.temporaryPoints.contains(mount.point) ? obstacle(to: path) : nil
+    static func presentObstacles(to paths: [String]) -> [String] {
+        let (mounts, temporary) = (MountTable.current, MountTable.temporaryPoints)
+        return paths.compactMap { path in
+            guard let mount = mounts?.mount(of: DataPlaces.resolved(path)) else { return nil }
+            // systemd hides a folder below a read-only mount.
+            return mount.isReadOnly || temporary.contains(mount.point) ? obstacle(to: path) : nil
+        }
     }
 }

@@ -115,8 +115,7 @@ enum ServerCommand {
     private static func report(
         _ configuration: BrokerConfiguration, _ given: ServerSettings, isService: Bool, _ logger: Logger
     ) {
-        let confined = isService ? configuration.storagePaths : []
-        let obstacles = confined.compactMap(ServiceSandbox.presentObstacle)
+        let obstacles = isService ? ServiceSandbox.presentObstacles(to: configuration.storagePaths) : []
         for warning in given.directoryWarnings(configuration) + obstacles {
             logger.log(.warn, "log directory", [LogField("reason", warning)])
         }

@@ -22,7 +22,8 @@ public struct PageDrop: Sendable {
     }
 
     /// The kernel keeps a folio that lies only partly in a range. Each range therefore begins at a multiple
-    /// of the largest folio, and takes with it what the previous range has left.
+    /// of this, and takes with it what the previous range has left. Larger pages allow folios of hundreds
+    /// of MiB, but appends make none, and so wide a range would drop what lagging consumers have loaded.
     private static let folioByteCount: Int64 = 2 << 20
 
     public let directory: LogDirectory

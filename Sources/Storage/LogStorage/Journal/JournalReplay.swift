@@ -84,12 +84,12 @@ struct JournalReplay: Sendable {
             let linked = try follow(path)
             if let linked, let defect = linked.defect {
                 try giveUp(path, linked, because: defect)
+            } else if let found = linked?.found {
+                try body(path) { found.contents }
             } else {
                 // A file that cannot be opened is not damaged, and must stop the start.
                 let file = try fileSystem.open(path, .read)
-                try body(path) {
-                    try linked?.found?.contents ?? JournalContents(reading: file, keepsBytes: false)
-                }
+                try body(path) { try JournalContents(reading: file, keepsBytes: false) }
             }
             if linked?.isOfOtherDirectory == false { spent[path] = linked?.found?.path }
         }
