@@ -1,5 +1,6 @@
 import Base
 import RecordFormat
+import SystemIO
 import Testing
 
 @testable import LogStorage
@@ -32,7 +33,7 @@ struct CachePolicyTests {
 
     @Test("the rate is that of all lanes, ignores a short burst, and falls when the writes end")
     func rate() {
-        let demand = CacheDemand { 6_000_000_000 }
+        let demand = CacheDemand { PageCacheSize(byteCount: 6_000_000_000) }
         var now = Self.second
         func second(megabytes: Int, lanes: Int) -> CachePolicy? {
             now += Self.second
@@ -52,7 +53,7 @@ struct CachePolicyTests {
     @Test("the cache is measured again only while records are written, and a smaller one counts")
     func measurements() {
         let size = Locked(1 << 40)
-        let demand = CacheDemand { size.withLock { $0 } }
+        let demand = CacheDemand { PageCacheSize(byteCount: size.withLock { $0 }) }
         func write(at seconds: UInt64) -> CachePolicy? {
             demand.report(byteCount: 100 << 20, ledByteCount: 0, now: seconds * Self.second)
         }
@@ -65,6 +66,23 @@ struct CachePolicyTests {
         demand.measure()
         #expect(write(at: 102) != nil)
         #expect(demand.claimMeasurement(now: 160 * Self.second))
+    }
+
+    @Test("nothing is dropped while half of the cache is free, which is measured when it may have changed")
+    func halfFree() {
+        let free = Locked(1000 << 20)
+        let demand = CacheDemand { PageCacheSize(byteCount: 1000 << 20, freeByteCount: free.withLock { $0 }) }
+        var measurementCount = 0
+        let drops = (1...8).map { (seconds: UInt64) in
+            free.withLock { $0 -= 100 << 20 }
+            let policy = demand.report(byteCount: 100 << 20, ledByteCount: 0, now: seconds * Self.second)
+            if demand.claimMeasurement(now: seconds * Self.second) {
+                measurementCount += 1
+                demand.measure()
+            }
+            return policy != nil
+        }
+        #expect(drops == [false, false, false, false, false, true, true, true] && measurementCount == 1)
     }
 
     @Test("two readers at the same offset stay two, and each fetch moves only its own")

@@ -32,7 +32,7 @@ struct CacheTrimmerTests {
                 8 << 10, 1, 1
             )
             limits.visitCount = 4
-            let demand = CacheDemand(limits: limits) { cacheByteCount }
+            let demand = CacheDemand(limits: limits) { PageCacheSize(byteCount: cacheByteCount) }
             trimmer = CacheTrimmer(fixture.manager, demand) { [unowned self] _ in
                 askedCount += 1
                 return role

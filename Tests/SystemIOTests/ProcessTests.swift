@@ -104,31 +104,33 @@ struct ProcessTests {
 
     @Test("The page cache has what the machine or the tightest control group leaves to it")
     func pageCacheSize() {
-        func size(_ groups: String, _ files: [String: String], machine: String = "MemAvailable:   9 kB\n")
-            -> Int?
-        {
+        let nineKibibytes = "MemFree:   2 kB\nMemAvailable:   9 kB\n"
+        func size(_ groups: String, _ files: [String: String], machine: String = nineKibibytes) -> [Int]? {
             let mounts =
                 "30 23 0:26 / /two rw - cgroup2 cgroup2 rw\n40 32 0:33 / /one ro - cgroup cgroup rw,memory"
-            return PageCacheSize.byteCount(
+            let found = PageCacheSize(
                 machine: machine, groups: ControlGroups(groups: groups, mounts: mounts) { files[$0] ?? "" })
+            return found.map { [$0.byteCount, $0.freeByteCount] }
         }
         #expect(size("0::/a", [:], machine: "") == nil)
-        #expect(size("0::/a", ["/two/a/memory.max": "max\n", "/two/a/memory.current": "5\n"]) == 9 << 10)
+        #expect(
+            size("0::/a", ["/two/a/memory.max": "max\n", "/two/a/memory.current": "5\n"]) == [9216, 2048])
         var files = [
             "/two/a/b/memory.max": "900\n", "/two/a/b/memory.current": "600\n",
             "/two/a/b/memory.stat": "anon 100\nfile 500\ninactive_file 300\nactive_file 150\n",
         ]
-        #expect(size("0::/a/b", files) == 750)
+        #expect(size("0::/a/b", files) == [750, 300])
+        #expect(size("0::/a/b", files, machine: "MemFree: 0 kB\nMemAvailable: 9 kB\n") == [750, 0])
         // Other processes take most of the larger limit of the group above.
         files.merge(["/two/a/memory.high": "2000\n", "/two/a/memory.current": "1800\n"]) { $1 }
-        #expect(size("0::/a/b", files) == 200)
+        #expect(size("0::/a/b", files) == [200, 200])
         files = [
             "/one/memory.limit_in_bytes": "9223372036854771712\n", "/one/x/memory.limit_in_bytes": "600\n",
             "/one/x/memory.usage_in_bytes": "500\n",
             "/one/x/memory.stat": "active_file 1\ntotal_inactive_file 300\ntotal_active_file 100\n",
         ]
-        #expect(size("4:memory:/x", files) == 500)
-        #expect((1...Machine.memoryByteCount).contains(Machine.pageCacheByteCount))
+        #expect(size("4:memory:/x", files) == [500, 100])
+        #expect((1...Machine.memoryByteCount).contains(Machine.pageCacheSize.byteCount))
     }
 
     @Test("The kernel says how many mappings a process may have")

@@ -42,7 +42,7 @@ final class SimulatedMemoryPressure {
         var limits = CacheLimits()
         (limits.pieceByteCount, limits.windowNanoseconds) = (1, ageNanoseconds)
         (limits.leastBytesPerSecond, limits.leastLedBytesPerSecond) = (1, 1)
-        return CacheDemand(limits: limits) { 0 }
+        return CacheDemand(limits: limits) { PageCacheSize(byteCount: 0) }
     }
 
     init(_ disk: SimulatedDisk, _ process: LaneProcess, _ lanes: BrokerLanes) {

@@ -17,7 +17,11 @@ package final class PageCacheService: LaneService, TimerHandler {
     /// A node that shares its machine uses no more of the page cache than `dmq.memory.bytes` says.
     package static func openResource(_ configuration: BrokerConfiguration, logger: Logger) -> (any Sendable)?
     {
-        CacheDemand { [budget = configuration.memory.byteCount] in min(Machine.pageCacheByteCount, budget) }
+        CacheDemand { [budget = configuration.memory.byteCount] in
+            let size = Machine.pageCacheSize
+            // The free memory may be meant for others.
+            return budget < size.byteCount ? PageCacheSize(byteCount: budget) : size
+        }
     }
 
     package init?(_ broker: BrokerLane) {

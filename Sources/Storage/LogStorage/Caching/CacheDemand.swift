@@ -1,9 +1,10 @@
 internal import Base
+public import SystemIO
 
 /// Measures how fast the lanes of a node fill its page cache, and how large that is. Thread-safe.
 public final class CacheDemand: Sendable {
     private struct State {
-        var cacheByteCount: Int
+        var size: PageCacheSize
         /// Moving averages, in bytes per second.
         var rates = (all: 0.0, led: 0.0)
         /// The bytes since `periodStart`, which the rates do not include yet.
@@ -11,6 +12,10 @@ public final class CacheDemand: Sendable {
         var periodStart: UInt64?
         var measurementTime: UInt64 = 0
         var byteCountSinceMeasurement = 0
+
+        /// What can be written before half of the cache is in use. Until then nothing is dropped: freeing
+        /// pages costs CPU time, which only pays if the kernel would soon have to evict some.
+        var spareByteCount: Int { size.freeByteCount - size.byteCount / 2 }
     }
 
     /// A period is a little shorter than the pause of an idle lane, so that each of its reports ends one.
@@ -23,13 +28,13 @@ public final class CacheDemand: Sendable {
 
     let limits: CacheLimits
     private let state: Locked<State>
-    private let measureCache: @Sendable () -> Int
+    private let measureCache: @Sendable () -> PageCacheSize
 
-    /// - Parameter measureCache: returns the bytes that the page cache can hold. It is called once here.
-    public init(limits: CacheLimits = CacheLimits(), measureCache: @escaping @Sendable () -> Int) {
+    /// - Parameter measureCache: is called once here.
+    public init(limits: CacheLimits = CacheLimits(), measureCache: @escaping @Sendable () -> PageCacheSize) {
         self.limits = limits
         self.measureCache = measureCache
-        state = Locked(State(cacheByteCount: measureCache()))
+        state = Locked(State(size: measureCache()))
     }
 
     /// Counts what a lane has written since its last report.
@@ -47,15 +52,18 @@ public final class CacheDemand: Sendable {
                 state.rates.led += (Double(state.counts.led) / seconds - state.rates.led) * weight
                 (state.counts, state.periodStart) = ((0, 0), now)
             }
-            return CachePolicy(cacheByteCount: state.cacheByteCount, rates: state.rates, limits)
+            guard state.spareByteCount <= 0 else { return nil }
+            return CachePolicy(cacheByteCount: state.size.byteCount, rates: state.rates, limits)
         }
     }
 
     /// Whether the caller should have `measure` called. Only one caller is told so.
     public func claimMeasurement(now: UInt64) -> Bool {
         state.withLock { state in
+            let mayHaveFilled =
+                state.spareByteCount > 0 && state.byteCountSinceMeasurement >= state.spareByteCount
             guard state.byteCountSinceMeasurement >= Self.measurementByteCount,
-                now >= state.measurementTime + Self.measurementNanoseconds
+                mayHaveFilled || now >= state.measurementTime + Self.measurementNanoseconds
             else { return false }
             (state.measurementTime, state.byteCountSinceMeasurement) = (now, 0)
             return true
@@ -64,7 +72,7 @@ public final class CacheDemand: Sendable {
 
     /// Measures the cache again, because limits and other programs change. Not on a lane.
     public func measure() {
-        let byteCount = measureCache()
-        state.withLock { $0.cacheByteCount = byteCount }
+        let size = measureCache()
+        state.withLock { $0.size = size }
     }
 }
