@@ -11,7 +11,7 @@ from health_reports import codes, finding
 from object_stores import QUICK_TIERING, error
 from runbook_entries import following, settings_file
 from scripts.waiting import wait_for
-from volume_copies import copy_volume
+from volume_copies import copy_volume, copy_volumes
 
 CODE = "bucket-superseded"
 
@@ -50,8 +50,7 @@ class Site(Cluster):
     def snapshot(self):
         self.await_tokens()
         copy = Site(self.system, len(self.founders))
-        for node in self.founders:
-            copy_volume(self, node, copy.data(node))
+        copy_volumes(self, {node: copy.data(node) for node in self.founders})
         self.await_tokens()
         return copy
 

@@ -17,7 +17,7 @@ from mirror_sites import Site
 from object_stores import QUICK_TIERING
 from runbook_entries import following, settings_file
 from scripts.waiting import wait_for
-from volume_copies import copy_volume, detach
+from volume_copies import copy_volume, copy_volumes, detach
 
 WAITS = "another process runs with this node's IDs"
 
@@ -32,8 +32,7 @@ def original(system):
 
 def restore(original, *nodes):
     copy = Quorum(original.system)
-    for node in nodes:
-        copy_volume(original, node, copy.data(node))
+    copy_volumes(original, {node: copy.data(node) for node in nodes})
     return copy
 
 
@@ -74,8 +73,7 @@ def places(cluster):
 def test_clones_wait_and_are_named(original, system):
     original.addresses[4] = f"127.0.0.4:{original.port}"
     original.start(4)
-    for node in (*NODES, 4):
-        copy_volume(original, node, original.data(f"clone{node}"))
+    copy_volumes(original, {node: original.data(f"clone{node}") for node in (*NODES, 4)})
     follower = original.quorum()["leader"] % 3 + 1
     clones = {}
     for node in (*NODES, 4):

@@ -3,20 +3,29 @@
 import os
 import signal
 import subprocess
+from collections.abc import Mapping
 from pathlib import Path
 
 from clusters import Cluster, Settings
 from harness import Finished
 
 
+def copy_volumes(cluster: Cluster, targets: Mapping[int, Path]) -> None:
+    """Like snapshots of the nodes' disks at one moment. A later one could have a commit that most lack."""
+    processes = [cluster.running[node] for node in targets]
+    for process in processes:
+        process.send_signal(signal.SIGSTOP)
+    for process in processes:
+        os.waitpid(process.pid, os.WUNTRACED)
+    for node, target in targets.items():
+        target.parent.mkdir(exist_ok=True)
+        subprocess.run(["cp", "-a", cluster.data(node), target], check=True)
+    for process in processes:
+        process.send_signal(signal.SIGCONT)
+
+
 def copy_volume(cluster: Cluster, node: int, target: Path) -> None:
-    """Like a snapshot of the disk: the process writes nothing meanwhile."""
-    target.parent.mkdir(exist_ok=True)
-    process = cluster.running[node]
-    process.send_signal(signal.SIGSTOP)
-    os.waitpid(process.pid, os.WUNTRACED)
-    subprocess.run(["cp", "-a", cluster.data(node), target], check=True)
-    process.send_signal(signal.SIGCONT)
+    copy_volumes(cluster, {node: target})
 
 
 def detach(cluster: Cluster, node: int, *words: object, settings: Settings | None = None) -> Finished:
