@@ -128,7 +128,9 @@ def test_offloaded_writes_leave_intact_segments_and_indexes(system):
             wait_for("rolls", lambda: len(list(data.glob("events-*/*.log"))) >= 9)
         tasks = Path(f"/proc/{broker.process.pid}/task")
         assert "dmq-write" in system.run("sh", "-c", f"cat {tasks}/*/comm").output
-        assert (data / "events-0" / f"{0:020}.index").stat().st_size > 0
+        # A segment whose records came in one batch has no entry.
+        closed = [file for folder in data.glob("events-*") for file in sorted(folder.glob("*.index"))[:-1]]
+        assert any(file.stat().st_size > 0 for file in closed)
         expect_all(client, writer)
         system.expect_no_damage(broker.address)
         assert broker.stop() == 0
