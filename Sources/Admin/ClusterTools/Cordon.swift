@@ -57,7 +57,7 @@ public enum Cordon {
     }
 
     /// As `brokers`, and also those that are online but could not be reached.
-    package static func survey(among brokers: [ClusterDescription.Broker], _ admin: Admin) async -> (
+    public static func survey(among brokers: [ClusterDescription.Broker], _ admin: Admin) async -> (
         cordoned: Set<Int32>, silent: [Int32]
     ) {
         let online = brokers.filter { !$0.isFenced }.map(\.id)
