@@ -68,9 +68,9 @@ struct CachePolicyTests {
         #expect(demand.claimMeasurement(now: 160 * Self.second))
     }
 
-    @Test("nothing is dropped while half of the cache is free, which is measured when it may have changed")
+    @Test("a burst drops nothing while half of the cache is free, which is measured when it may have changed")
     func halfFree() {
-        let free = Locked(1000 << 20)
+        let free = Locked(800 << 20)
         let demand = CacheDemand { PageCacheSize(byteCount: 1000 << 20, freeByteCount: free.withLock { $0 }) }
         var measurementCount = 0
         let drops = (1...8).map { (seconds: UInt64) in
@@ -82,7 +82,22 @@ struct CachePolicyTests {
             }
             return policy != nil
         }
-        #expect(drops == [false, false, false, false, false, true, true, true] && measurementCount == 1)
+        #expect(drops == [false, false, false, true, true, true, true, true] && measurementCount == 1)
+    }
+
+    @Test("a load that has written half of the cache's size drops records although memory stays free")
+    func lastingLoad() {
+        let demand = CacheDemand { PageCacheSize(byteCount: 1000 << 20, freeByteCount: 1000 << 20) }
+        var now = Self.second
+        func drops(mebibytes: Int, seconds: Int) -> [Bool] {
+            (0..<seconds).map { _ in
+                now += Self.second
+                return demand.report(byteCount: mebibytes << 20, ledByteCount: 0, now: now) != nil
+            }
+        }
+        #expect(drops(mebibytes: 100, seconds: 7) == [false, false, false, false, false, true, true])
+        _ = drops(mebibytes: 0, seconds: 30)
+        #expect(!drops(mebibytes: 100, seconds: 4).contains(true))
     }
 
     @Test("two readers at the same offset stay two, and each fetch moves only its own")

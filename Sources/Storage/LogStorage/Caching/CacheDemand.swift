@@ -12,9 +12,11 @@ public final class CacheDemand: Sendable {
         var periodStart: UInt64?
         var measurementTime: UInt64 = 0
         var byteCountSinceMeasurement = 0
+        /// What was written since the rate became high enough for a policy.
+        var busyByteCount = 0
 
-        /// What can be written before half of the cache is in use. Until then nothing is dropped: freeing
-        /// pages costs CPU time, which only pays if the kernel would soon have to evict some.
+        /// What can be written before half of the cache is in use. Until then a burst drops nothing:
+        /// freeing pages costs CPU time, and the kernel would not have had to evict any.
         var spareByteCount: Int { size.freeByteCount - size.byteCount / 2 }
     }
 
@@ -52,8 +54,11 @@ public final class CacheDemand: Sendable {
                 state.rates.led += (Double(state.counts.led) / seconds - state.rates.led) * weight
                 (state.counts, state.periodStart) = ((0, 0), now)
             }
-            guard state.spareByteCount <= 0 else { return nil }
-            return CachePolicy(cacheByteCount: state.size.byteCount, rates: state.rates, limits)
+            let policy = CachePolicy(cacheByteCount: state.size.byteCount, rates: state.rates, limits)
+            state.busyByteCount = policy == nil ? 0 : state.busyByteCount + byteCount
+            // Retention or a host that evicts idle pages can keep memory free under a load that never ends.
+            let isLasting = state.busyByteCount >= state.size.byteCount / 2
+            return isLasting || state.spareByteCount <= 0 ? policy : nil
         }
     }
 
