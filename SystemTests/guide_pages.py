@@ -25,6 +25,7 @@ from object_stores import KEY_ID, SECRET, MockStore
 GUIDE = ROOT / "docs/guide"
 # Ends a loop that waits in vain, early enough for the output to reach the report.
 _SECONDS = PROGRAM_SECONDS - 60
+_REPEATED_CHARACTERS = 2500
 _HOOKS = ROOT / "SystemTests/guide"
 _BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\s*^```text\n(.*?)^```$)?", re.DOTALL | re.MULTILINE)
 
@@ -107,10 +108,11 @@ def run(pages: list[str]) -> list[str]:
     ]
     for block, output in begun:
         print(f"== {block.page}\n{block.commands}--\n{output}")
+    # A report keeps only the end of all this, so a fault repeats the output that it is about.
     faults = [
-        f"{block.page}: not printed: {line}"
+        f"{block.page}: not printed: {' | '.join(missing)}\nin:\n{output[-_REPEATED_CHARACTERS:]}"
         for block, output in begun
-        for line in block.missing_lines(output)
+        if (missing := block.missing_lines(output))
     ]
     return faults + [f"{begun[-1][0].page if begun else 'bash'}: a command ended with status {status}"] * (
         status != 0
