@@ -32,6 +32,8 @@ final class BucketOwnership {
     private var firstRenewalMoment: UInt64 = 0
     /// The token that was in the bucket at the start.
     private var firstStored: OwnerToken?
+    /// This broker's token at the controller's last refusal, which stands until that token changes.
+    private var refused: OwnerToken?
 
     private static let operation = "check of ownership"
 
@@ -93,8 +95,11 @@ final class BucketOwnership {
             decide(doubt)
             return finish()
         }
-        // This broker's metadata may lag, so the controller decides.
-        if committed?.isSuperseded(by: stored) == true { return askController(about: stored, archive) }
+        if let committed, committed.isSuperseded(by: stored) {
+            if verdict == .superseded, committed == refused { return finish() }
+            // This broker's metadata may lag, so the controller decides.
+            return askController(about: stored, archive)
+        }
         decide(.owns)
         guard service.isInCharge else { return finish() }
         if committed == nil || committed == stored && core.lane.now >= firstRenewalMoment {
@@ -119,11 +124,15 @@ final class BucketOwnership {
     }
 
     private func askController(about stored: OwnerToken?, _ archive: String) {
+        let own = committed
         service.commit(CommitRemoteLog(renewing: stored, core)) { [weak self] refusal in
             guard let self else { return }
             guard archive == self.archive else { return finish() }
             if let refusal {
-                if refusal.code == CommitRemoteLog.supersededCode { decide(.superseded) }
+                if refusal.code == CommitRemoteLog.supersededCode {
+                    refused = own
+                    decide(.superseded)
+                }
                 return finish()
             }
             decide(.owns)
