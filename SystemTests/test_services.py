@@ -96,6 +96,22 @@ def test_process_1_collects_orphans(system):
     assert broker.wait() == 0
 
 
+def test_dmq_up_as_process_1_collects_orphans_and_still_restarts_its_node(system):
+    leaving, port = system.new_path("leave"), free_port()
+    script = f'(until [ -e {leaving} ]; do sleep 0.1; done) & exec "$@"'
+    command = [system.dmq, "up", 1, "--dir", system.new_path("cluster"), "--port", port, "--restart", "100ms"]
+    process, log = system.start("up", *AS_FIRST_PROCESS, "sh", "-c", script, "-", *command)
+    wait_for("the cluster", lambda: "a cluster of 1" in log.read_text())
+    (first,) = children(process.pid)
+    assert len(children(first)) == 2
+    leaving.touch()
+    wait_for("the orphan to be gone", lambda: len(children(first)) == 1, seconds=20)
+    os.kill(children(first)[0], signal.SIGKILL)
+    wait_for("the restart", lambda: "node 1 starts again" in log.read_text())
+    os.kill(first, signal.SIGTERM)
+    assert process.wait(60) == 0
+
+
 def test_process_1_ends_on_sigterm_before_it_serves(system):
     settings = [
         "node.id=4",

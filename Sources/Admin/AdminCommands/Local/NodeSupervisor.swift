@@ -35,6 +35,14 @@ final class NodeSupervisor: @unchecked Sendable {
     /// The cluster serves clients: from now on the end of a node is a message, and does not end the others.
     func noteServing() { isServing.withLock { $0 = true } }
 
+    /// Collects the ended children that are not nodes, which the first process of a container inherits.
+    func collectOrphans() {
+        // Nodes are started under this lock, so each has its ID in the list by now.
+        cluster.withLock { cluster in
+            ChildProcess.collectOrphans { id in cluster.nodes.contains { $0.processID == id } }
+        }
+    }
+
     /// Ends all nodes in order, and returns when they have ended.
     func stop() {
         isStopping.withLock { $0 = true }

@@ -27,6 +27,8 @@ enum UpCommand {
     /// How long nodes may take until the cluster serves clients. Recovery of large logs after a crash comes
     /// first.
     private static let startNanoseconds: UInt64 = 120_000_000_000
+    /// How long an orphan that has ended may stay in the table of processes.
+    private static let orphanNanoseconds: UInt64 = 1_000_000_000
 
     private static let description = CommandDescription(
         name: "up", summary: "Runs a whole cluster on this machine, for trials and tests.",
@@ -90,7 +92,7 @@ enum UpCommand {
             if try await waitUntilServing(running, supervisor, signals) {
                 supervisor.noteServing()
                 try StandardStream.output.write(banner(cluster, running))
-                _ = signals.wait()
+                while signals.wait(nanoseconds: orphanNanoseconds) == nil { supervisor.collectOrphans() }
             }
         } catch {
             supervisor.stop()
