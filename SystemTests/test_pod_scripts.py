@@ -159,6 +159,18 @@ def test_the_probes_pass_where_all_listeners_require_a_certificate(system, pod):
     assert system.run(*command[: command.index("--cert")], command[-1]).status != 0
 
 
+def test_the_hook_presents_a_certificate_to_a_node_whose_new_settings_require_it(system, pod):
+    volume, asked = pod.root / "etc/dmq/tls", pod.root / "asked"
+    deliver(system, volume, "..first")
+    broker = system.broker(listener("SSL") | stores(volume) | {"ssl.client.auth": "required"})
+    pod.stand_in("dmq", f"touch {asked}")
+    pod.stand_in("getent", 'echo "192.0.2.2 STREAM"')
+    pod.variables["HOSTNAME"] = "shop-0"
+    hook = pod.command("wait-for-voters.sh", "shop", 1, "https", broker.address.partition(":")[2])
+    # The hook asks `dmq` only when its probe has found the node ready.
+    assert system.run(*hook).status == 0 and asked.exists()
+
+
 def test_no_pod_goes_if_the_list_of_brokers_cannot_be_read(system, pod):
     pod.stand_in("dmq", "echo '{\"broker\":2}'")
     refused = system.run(*pod.command("check-drained.sh", 1, "dmq"))

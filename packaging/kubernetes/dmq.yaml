@@ -89,13 +89,14 @@ spec:
                 labelSelector:
                   matchLabels: {app: dmq}
       initContainers:
-        # Holds the node back during maintenance, and has its settings for commands on the stopped node.
+        # Writes the node's settings, and holds the node back during maintenance.
         - name: prepare
           image: dmq:latest
           imagePullPolicy: IfNotPresent
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          # Pod dmq-0 is node 1. With more replicas than voters the others join as brokers.
           command:
             - /bin/sh
             - -c
@@ -123,18 +124,7 @@ spec:
         - name: dmq
           image: dmq:latest
           imagePullPolicy: IfNotPresent
-          env:
-            - name: NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-          # Pod dmq-0 is node 1. With more replicas than voters the others join as brokers.
-          command:
-            - /bin/sh
-            - -c
-            - |
-              exec dmq server --data-dir /var/lib/dmq/data \
-                --set "node.id=$((${HOSTNAME##*-} + 1))" \
-                --set "advertised.listeners=PLAINTEXT://$HOSTNAME.dmq.$NAMESPACE.svc:9092" \
-                --set "controller.quorum.voters=1@dmq-0.dmq:9092,2@dmq-1.dmq:9092,3@dmq-2.dmq:9092"
+          command: [dmq, server, --config, /run/dmq/server.properties]
           ports:
             - {name: kafka, containerPort: 9092}
           # After a crash, a node responds only when it has recovered its logs. That may take a day.
@@ -169,15 +159,23 @@ spec:
                     # Arguments: the StatefulSet's name, the number of voters, and the scheme and port of a listener.
                     name=$1 voters=$2 scheme=$3 port=$4
                     ordinal=${HOSTNAME##*-}
-                    certificate=()
-                    if grep --quiet --no-messages --ignore-case 'ssl.client.auth=required' /run/dmq/server.properties; then
-                        certificate=(--cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key)
-                    fi
 
-                    # Prints the address of a node, and fails unless the node is ready.
+                    ask_readiness() {
+                        curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null \
+                            --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready" "${@:2}"
+                    }
+
+                    # Prints the address of a node, and fails unless the node is ready. During an update, another node may
+                    # require a certificate although this one does not.
                     probe() {
-                        curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null "${certificate[@]}" \
-                            --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready"
+                        local address
+                        address=$(ask_readiness "$1")
+                        case $scheme:$? in
+                        *:0) echo "$address" ;;
+                        # These are curl's statuses for an unknown name, a closed port, an HTTP error and a time-out.
+                        http:* | *:6 | *:7 | *:22 | *:28) return 1 ;;
+                        *) ask_readiness "$1" --cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key ;;
+                        esac
                     }
 
                     # Prints the ordinals of the pods to count as stopped: voters that are not ready, and lower pods that
@@ -256,6 +254,7 @@ spec:
             readOnlyRootFilesystem: true
           volumeMounts:
             - {name: data, mountPath: /var/lib/dmq}
+            - {name: run, mountPath: /run/dmq, readOnly: true}
       volumes:
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 4Mi}

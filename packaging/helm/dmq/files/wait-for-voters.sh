@@ -3,15 +3,23 @@
 # Arguments: the StatefulSet's name, the number of voters, and the scheme and port of a listener.
 name=$1 voters=$2 scheme=$3 port=$4
 ordinal=${HOSTNAME##*-}
-certificate=()
-if grep --quiet --no-messages --ignore-case 'ssl.client.auth=required' /run/dmq/server.properties; then
-    certificate=(--cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key)
-fi
 
-# Prints the address of a node, and fails unless the node is ready.
+ask_readiness() {
+    curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null \
+        --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready" "${@:2}"
+}
+
+# Prints the address of a node, and fails unless the node is ready. During an update, another node may
+# require a certificate although this one does not.
 probe() {
-    curl --fail --silent --insecure --noproxy '*' --max-time 5 --output /dev/null "${certificate[@]}" \
-        --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready"
+    local address
+    address=$(ask_readiness "$1")
+    case $scheme:$? in
+    *:0) echo "$address" ;;
+    # These are curl's statuses for an unknown name, a closed port, an HTTP error and a time-out.
+    http:* | *:6 | *:7 | *:22 | *:28) return 1 ;;
+    *) ask_readiness "$1" --cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key ;;
+    esac
 }
 
 # Prints the ordinals of the pods to count as stopped: voters that are not ready, and lower pods that
