@@ -21,34 +21,50 @@ def released_chart(system: System, commit: str) -> Path:
     return folder
 
 
+def prepare_api_server(system: System, folder: Path, server: str, *hosts: str) -> list[str]:
+    """Writes certificates, also for `hosts`, and the administrator's `config` for `server` into `folder`.
+
+    Returns the options of kube-apiserver that use them, and an etcd on the loopback address.
+    """
+    make_certificates(system, folder, *(word for host in hosts for word in ("--host", host)))
+    (folder / "tokens").write_text("test,admin,1,system:masters\n")
+    config = {
+        # The path is relative, because a guest has the folder in another place.
+        "clusters": [{"name": "test", "cluster": {"server": server, "certificate-authority": "ca.pem"}}],
+        "users": [{"name": "test", "user": {"token": "test"}}],
+        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        "current-context": "test",
+    }
+    (folder / "config").write_text(json.dumps(config))
+    keys = ["tls-cert", "tls-private-key", "service-account-key", "service-account-signing-key"]
+    return [
+        *[f"--{key}-file={folder}/node.pem" for key in keys],
+        f"--token-auth-file={folder}/tokens",
+        "--service-account-issuer=https://kubernetes.default.svc",
+        "--etcd-servers=http://127.0.0.1:2379",
+        "--authorization-mode=RBAC",
+    ]
+
+
+def tool_environment(home: Path, folder: Path, *programs: Path) -> list[str]:
+    """Variables that find `programs`, and a helm and kubectl that know only the cluster of `folder`."""
+    tools = [*programs, *(Path(conda_program(name)) for name in ("helm", "kubectl"))]
+    path = ":".join([*(str(tool.parent) for tool in tools), "/usr/bin", "/bin"])
+    return [f"PATH={path}", f"HOME={home}", f"KUBECONFIG={folder}/config"]
+
+
 class ControlPlane:
     def __init__(self, system: System, network: Namespace, *controllers: str) -> None:
         self.system, self.network = system, network
         folder = self.folder = system.new_path("kubernetes")
-        programs = [str(Path(conda_program(name)).parent) for name in ("helm", "kubectl")]
-        self._path = ":".join([*programs, "/usr/bin", "/bin"])
-        make_certificates(system, folder)
-        (folder / "tokens").write_text("test,admin,1,system:masters\n")
-        cluster = {"server": SERVER, "certificate-authority": f"{folder}/ca.pem"}
-        config = {
-            "clusters": [{"name": "test", "cluster": cluster}],
-            "users": [{"name": "test", "user": {"token": "test"}}],
-            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
-            "current-context": "test",
-        }
-        (folder / "config").write_text(json.dumps(config))
-
+        self._variables = tool_environment(folder, folder)
+        options = prepare_api_server(system, folder, SERVER)
         self._start("etcd", f"--data-dir={folder}/etcd")
-        keys = ["tls-cert", "tls-private-key", "service-account-key", "service-account-signing-key"]
         self._start(
             "kube-apiserver",
-            *[f"--{key}-file={folder}/node.pem" for key in keys],
-            f"--token-auth-file={folder}/tokens",
-            f"--service-account-issuer={SERVER}",
-            "--etcd-servers=http://127.0.0.1:2379",
+            *options,
             "--bind-address=127.0.0.1",
             f"--advertise-address={HOST_ADDRESS}",
-            "--authorization-mode=RBAC",
             # No kubelet would remove the taint of a new machine.
             "--disable-admission-plugins=TaintNodesByCondition",
         )
@@ -75,8 +91,7 @@ class ControlPlane:
 
     def attempt(self, *command: object) -> Finished:
         """Runs a command that can call helm and kubectl, which know only this cluster."""
-        variables = [f"PATH={self._path}", f"HOME={self.folder}", f"KUBECONFIG={self.folder}/config"]
-        alone = ["env", "--ignore-environment", *variables]
+        alone = ["env", "--ignore-environment", *self._variables]
         return self.system.run(*self.network.enter, *alone, *command, seconds=BROKER_SECONDS)
 
     def run(self, *command: object) -> str:

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from containers import conda_program
+from control_planes import prepare_api_server, tool_environment
 from guest_images import CACHE, DISK_FOLDER, GUEST, HOST
 from guests import GUEST_SECONDS, Guest
-from harness import Finished, System, make_certificates
+from harness import Finished, System
 from scripts.waiting import wait_for
 
 PODS, SERVICES = "10.244.0.0/24", "10.96.0.0/16"
@@ -107,29 +108,14 @@ class GuestCluster:
 
     def _start_control_plane(self) -> None:
         folder = self.folder
-        make_certificates(self.system, folder, "--host", HOST, "--host", "10.96.0.1")
-        (folder / "tokens").write_text("test,admin,1,system:masters\n")
-        config = {
-            "clusters": [
-                {
-                    "name": "test",
-                    "cluster": {"server": f"https://{HOST}:6443", "certificate-authority": "ca.pem"},
-                }
-            ],
-            "users": [{"name": "test", "user": {"token": "test"}}],
-            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
-            "current-context": "test",
-        }
-        (folder / "config").write_text(json.dumps(config))
+        options = prepare_api_server(self.system, folder, f"https://{HOST}:6443", HOST, "10.96.0.1")
         self._start("etcd", "--unsafe-no-fsync", f"--data-dir={self.system.new_path('etcd')}")
-        keys = ["tls-cert", "tls-private-key", "service-account-key", "service-account-signing-key"]
         self._start(
             "kube-apiserver",
-            *[f"--{key}-file={folder}/node.pem" for key in keys],
+            *options,
             *[f"--kubelet-client-{part}={folder}/client.pem" for part in ("certificate", "key")],
-            *[f"--bind-address={HOST}", f"--advertise-address={HOST}", f"--token-auth-file={folder}/tokens"],
-            *["--etcd-servers=http://127.0.0.1:2379", f"--service-cluster-ip-range={SERVICES}"],
-            *["--service-account-issuer=https://kubernetes.default.svc", "--authorization-mode=RBAC"],
+            *[f"--bind-address={HOST}", f"--advertise-address={HOST}"],
+            f"--service-cluster-ip-range={SERVICES}",
             "--kubelet-preferred-address-types=InternalIP",
         )
         self.wait_until("kubectl get namespace default")
@@ -194,9 +180,7 @@ class GuestCluster:
 
     def attempt(self, script: str, folder: Path | None = None) -> Finished:
         """Runs commands of bash that can call dmq, helm and kubectl, which know only this cluster."""
-        programs = [self.system.dmq, Path(conda_program("helm")), Path(conda_program("kubectl"))]
-        path = ":".join([*(str(program.parent) for program in programs), "/usr/bin", "/bin"])
-        variables = [f"PATH={path}", f"HOME={self.system.folder}", f"KUBECONFIG={self.folder}/config"]
+        variables = tool_environment(self.system.folder, self.folder, self.system.dmq)
         alone = ["env", "--ignore-environment", "--chdir", folder or self.system.folder, *variables]
         return self.system.run(*alone, "bash", "-eo", "pipefail", "-c", script, seconds=GUEST_SECONDS)
 

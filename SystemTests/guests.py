@@ -18,6 +18,8 @@ from scripts.waiting import wait_for
 
 # This limit only ends what hangs.
 GUEST_SECONDS = 900
+# A boot takes under a minute on an idle machine.
+BOOT_SECONDS = 300
 KERNEL_ARGUMENTS = (
     "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0 fsck.mode=skip systemd.getty_auto=no"
     # These spare the emulator work.
@@ -76,7 +78,7 @@ class Guest:
                 attempt.settimeout(2)
                 return attempt.connect_ex((GUEST, 22)) == 0
 
-        wait_for("the guest to boot", listens, GUEST_SECONDS, pause=1)
+        wait_for(f"the guest to boot, see {console}", listens, BOOT_SECONDS, pause=1)
         # A login takes seconds, so all commands share one connection.
         self._control = self.system.new_path("ssh")
         self._connection, _ = self.system.start("ssh", *self._ssh("-M", "-N"))
