@@ -89,8 +89,8 @@ def test_a_drill_changes_no_object_while_its_original_is_down(system):
     assert original.objects() == before
     assert copy.remedy(r"dmq cluster detach (\S+ ID)") == ["--cluster-id", "ID"]
     assert "store-fails" not in codes(system, copy.bootstrap)
-    # Each node asks the controller once after each start, and not at every tick.
-    assert 3 <= sum(copy.log(node).count("INVALID_UPDATE_VERSION") for node in copy.founders) <= 12
+    # A broker logs the refusal of another node's controller once after each start, and not at every tick.
+    assert 1 <= sum(copy.log(node).count("INVALID_UPDATE_VERSION") for node in copy.founders) <= 12
 
     with following("bucket-superseded", copy) as step:
         copy.stop(1, 2, 3)

@@ -75,7 +75,7 @@ class Cluster:
         for container in spec.get("initContainers", []) + spec["containers"]:
             node.mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"]}
             node.environment = {}
-            for item in container.get("env", []):
+            for item in container["env"]:
                 value = item.get("value") or fields.get(item["valueFrom"]["fieldRef"]["fieldPath"], "")
                 node.environment[item["name"]] = value.replace("$(POD_NAME)", node.name)
             node.command = container["command"]

@@ -159,10 +159,15 @@ def test_the_probes_pass_where_all_listeners_require_a_certificate(system, pod):
     assert system.run(*command[: command.index("--cert")], command[-1]).status != 0
 
 
-def test_the_hook_presents_a_certificate_to_a_node_whose_new_settings_require_it(system, pod):
+@pytest.mark.parametrize("choice", ["required", "none"], ids=["required", "unusable key"])
+def test_the_hook_reaches_a_node_whatever_its_own_settings_say_about_certificates(system, pod, choice):
     volume, asked = pod.root / "etc/dmq/tls", pod.root / "asked"
     deliver(system, volume, "..first")
-    broker = system.broker(listener("SSL") | stores(volume) | {"ssl.client.auth": "required"})
+    broker = system.broker(listener("SSL") | stores(volume) | {"ssl.client.auth": choice})
+    ready = ["curl", "--fail", "--insecure", "--noproxy", "*", "--cert", volume / "node.pem"]
+    wait_for("readiness", lambda: system.run(*ready, f"https://{broker.address}/health/ready").status == 0)
+    if choice == "none":
+        (volume / "tls.key").write_text("not a key")
     pod.stand_in("dmq", f"touch {asked}")
     pod.stand_in("getent", 'echo "192.0.2.2 STREAM"')
     pod.variables["HOSTNAME"] = "shop-0"

@@ -1,5 +1,6 @@
 """dmq as a service, as process 1, and with a preloaded library. `test_kernels.py` has systemd itself."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -76,11 +77,12 @@ def test_a_container_that_cannot_write_its_folder_gets_the_command_for_the_host(
 
 
 def children(process):
-    return [
-        int(word)
-        for file in Path(f"/proc/{process}/task").glob("*/children")
-        for word in file.read_text().split()
-    ]
+    found = []
+    for thread in os.listdir(f"/proc/{process}/task"):
+        # The thread may have ended meanwhile.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            found += map(int, Path(f"/proc/{process}/task/{thread}/children").read_text().split())
+    return found
 
 
 def test_process_1_collects_orphans(system):

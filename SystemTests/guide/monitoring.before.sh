@@ -1,4 +1,4 @@
 # shellcheck shell=bash
 # The page begins when node3 is stopped, and the others have noticed it.
 ssh node3 systemctl stop dmq
-until grep -qx 'next steps: dmq runbook node-stopped.*' <(dmq cluster health); do sleep 1; done
+until [[ $(dmq cluster health) == *'does not run'*'not in sync'*'dmq runbook node-stopped'* ]]; do sleep 1; done

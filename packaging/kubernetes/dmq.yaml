@@ -89,14 +89,13 @@ spec:
                 labelSelector:
                   matchLabels: {app: dmq}
       initContainers:
-        # Writes the node's settings, and holds the node back during maintenance.
+        # Holds the node back during maintenance, and has its settings for commands on the stopped node.
         - name: prepare
           image: dmq:latest
           imagePullPolicy: IfNotPresent
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-          # Pod dmq-0 is node 1. With more replicas than voters the others join as brokers.
           command:
             - /bin/sh
             - -c
@@ -124,7 +123,19 @@ spec:
         - name: dmq
           image: dmq:latest
           imagePullPolicy: IfNotPresent
-          command: [dmq, server, --config, /run/dmq/server.properties]
+          env:
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          # Pod dmq-0 is node 1. With more replicas than voters the others join as brokers.
+          # The settings are options, because `--config` would hide a file that users mount as for Kafka's images.
+          command:
+            - /bin/sh
+            - -c
+            - |
+              exec dmq server --data-dir /var/lib/dmq/data \
+                --set "node.id=$((${HOSTNAME##*-} + 1))" \
+                --set "advertised.listeners=PLAINTEXT://$HOSTNAME.dmq.$NAMESPACE.svc:9092" \
+                --set "controller.quorum.voters=1@dmq-0.dmq:9092,2@dmq-1.dmq:9092,3@dmq-2.dmq:9092"
           ports:
             - {name: kafka, containerPort: 9092}
           # After a crash, a node responds only when it has recovered its logs. That may take a day.
@@ -165,17 +176,19 @@ spec:
                             --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready" "${@:2}"
                     }
 
-                    # Prints the address of a node, and fails unless the node is ready. During an update, another node may
-                    # require a certificate although this one does not.
+                    # Prints the address of a node, and fails unless the node is ready. During an update, another node may require
+                    # a certificate although this one does not. So the probe offers one, and does without only if that fails.
                     probe() {
                         local address
-                        address=$(ask_readiness "$1")
-                        case $scheme:$? in
-                        *:0) echo "$address" ;;
-                        # These are curl's statuses for an unknown name, a closed port, an HTTP error and a time-out.
-                        http:* | *:6 | *:7 | *:22 | *:28) return 1 ;;
-                        *) ask_readiness "$1" --cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key ;;
-                        esac
+                        if [[ $scheme == https && -r /etc/dmq/tls/tls.key ]]; then
+                            address=$(ask_readiness "$1" --cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key)
+                            case $? in
+                            0) echo "$address" && return ;;
+                            # These are curl's statuses for an unknown name, a closed port, an HTTP error and a time-out.
+                            6 | 7 | 22 | 28) return 1 ;;
+                            esac
+                        fi
+                        ask_readiness "$1"
                     }
 
                     # Prints the ordinals of the pods to count as stopped: voters that are not ready, and lower pods that
@@ -254,7 +267,6 @@ spec:
             readOnlyRootFilesystem: true
           volumeMounts:
             - {name: data, mountPath: /var/lib/dmq}
-            - {name: run, mountPath: /run/dmq, readOnly: true}
       volumes:
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 4Mi}

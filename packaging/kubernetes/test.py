@@ -6,7 +6,6 @@ usage: test.py IMAGE      the folder with the image's root file system; needs ro
 
 import json
 import os
-import shlex
 import signal
 import subprocess
 import sys
@@ -48,8 +47,7 @@ def check_references(objects):
     for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
         assert container[probe]["httpGet"]["port"] in ports
     claims = {claim["metadata"]["name"] for claim in stateful_set["spec"]["volumeClaimTemplates"]}
-    volumes = {volume["name"] for volume in template["spec"]["volumes"]}
-    assert {mount["name"] for mount in container["volumeMounts"]} <= claims | volumes
+    assert {mount["name"] for mount in container["volumeMounts"]} <= claims
     return stateful_set
 
 
@@ -84,7 +82,6 @@ def start(number, stateful_set, image, log):
     name = f"{stateful_set['metadata']['name']}-{number}"
     user = str(spec["securityContext"]["runAsUser"])
     data = container["volumeMounts"][0]["mountPath"]
-    commands = f"{shlex.join(spec['initContainers'][0]['command'])}; exec {shlex.join(container['command'])}"
     script = f"""
         hostname {name}
         mount --bind "$0" "$0"
@@ -92,14 +89,12 @@ def start(number, stateful_set, image, log):
         mount -t tmpfs tmpfs "$0{data}"
         mkdir "$0{data}/lost+found"
         chown {user}:{user} "$0{data}"
-        mount -t tmpfs tmpfs "$0/run"
-        mkdir -m 777 "$0/run/dmq"
         mount -o remount,bind,ro "$0"
         exec chroot "$0" /usr/bin/env -i HOSTNAME={name} NAMESPACE=default PATH=/usr/local/bin:/usr/bin:/bin \\
             setpriv --reuid {user} --regid {user} --clear-groups --bounding-set=-all --no-new-privs "$@"
     """
     words = ["ip", "netns", "exec", machine(number), "unshare", "--mount", "--uts", "--pid", "--fork",
-             "--kill-child", "bash", "-euc", script, image, "sh", "-ec", commands]
+             "--kill-child", "bash", "-euc", script, image] + container["command"]
     return subprocess.Popen(words, stdout=log, stderr=log)
 
 

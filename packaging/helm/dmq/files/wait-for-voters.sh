@@ -9,17 +9,19 @@ ask_readiness() {
         --write-out '%{remote_ip}' "$scheme://$1:$port/health/ready" "${@:2}"
 }
 
-# Prints the address of a node, and fails unless the node is ready. During an update, another node may
-# require a certificate although this one does not.
+# Prints the address of a node, and fails unless the node is ready. During an update, another node may require
+# a certificate although this one does not. So the probe offers one, and does without only if that fails.
 probe() {
     local address
-    address=$(ask_readiness "$1")
-    case $scheme:$? in
-    *:0) echo "$address" ;;
-    # These are curl's statuses for an unknown name, a closed port, an HTTP error and a time-out.
-    http:* | *:6 | *:7 | *:22 | *:28) return 1 ;;
-    *) ask_readiness "$1" --cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key ;;
-    esac
+    if [[ $scheme == https && -r /etc/dmq/tls/tls.key ]]; then
+        address=$(ask_readiness "$1" --cert /etc/dmq/tls/tls.crt --key /etc/dmq/tls/tls.key)
+        case $? in
+        0) echo "$address" && return ;;
+        # These are curl's statuses for an unknown name, a closed port, an HTTP error and a time-out.
+        6 | 7 | 22 | 28) return 1 ;;
+        esac
+    fi
+    ask_readiness "$1"
 }
 
 # Prints the ordinals of the pods to count as stopped: voters that are not ready, and lower pods that
