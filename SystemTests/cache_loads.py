@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from clusters import SMALL_NODES, WITHOUT_BALANCER, Cluster, Settings
-from harness import PROGRAM_SECONDS, System
+from harness import PROGRAM_SECONDS, System, suspend
 from scripts.waiting import wait_for
 
 TOPIC = "events"
@@ -29,7 +29,7 @@ class Load(NamedTuple):
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        self.process.send_signal(signal.SIGSTOP)
+        suspend(self.process)
         yield
         self.process.send_signal(signal.SIGCONT)
 

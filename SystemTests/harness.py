@@ -63,6 +63,14 @@ class Finished:
     output: str
 
 
+def suspend(*processes: subprocess.Popen[bytes]) -> None:
+    """Returns when all threads of the processes stand still. After SIGSTOP alone, some run on for a while."""
+    for process in processes:
+        process.send_signal(signal.SIGSTOP)
+    for process in processes:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 class Broker:
     """A `dmq server` process that accepts connections."""
 

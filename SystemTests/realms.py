@@ -2,7 +2,6 @@
 
 import ctypes
 import os
-import signal
 import socket
 import subprocess
 from collections.abc import Mapping
@@ -11,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from clusters import Cluster
-from harness import AUTHORIZER, System
+from harness import AUTHORIZER, System, suspend
 from scripts.ports import free_port
 from scripts.waiting import wait_for
 
@@ -102,7 +101,7 @@ kdc = 127.0.0.1:{self.port}
 
     def freeze(self) -> None:
         """From now on the KDC takes requests and never answers."""
-        self.process.send_signal(signal.SIGSTOP)
+        suspend(self.process)
 
     def add(self, principal: str, seconds: int = 3600) -> Path:
         """Adds a principal whose tickets last that long, and returns its keytab."""

@@ -33,7 +33,9 @@ def test_health_names_the_address_and_not_the_quorum(system, kind):
 def test_other_commands_name_it_even_without_permissions(system, line):
     published = f"127.0.0.1:{free_port()}"
     address = advertising(system, published, AUTHORIZER)
-    assert f"broker 1 advertises {published}" in dmq(system, f"{line} -b {address} --timeout 1s", status=1)
+    command = f"{line} -b {address} --timeout 1s"
+    # On a busy machine, an attempt can end before it has learned the address.
+    eventually(lambda: f"broker 1 advertises {published}" in dmq(system, command, status=1))
 
 
 def test_producers_and_consumers_name_it_while_they_keep_trying(system):

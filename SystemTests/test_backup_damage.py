@@ -19,6 +19,7 @@ import pytest
 from azure_store import azure_error
 from cloud_stores import is_upload
 from commands import dmq
+from harness import suspend
 from mirror_sites import Site
 from object_stores import BUCKET, Response, StoredObject, error
 from scripts.waiting import wait_for
@@ -450,7 +451,7 @@ def test_a_run_leaves_the_files_of_a_restore_to_the_next_one(system):
     backup, target = Backup(system, None, "folder"), Site(system)
     backup.site.dmq("topic trim t --before-offset 2")
     (file,) = backup.folder.glob("records/t/*/0.log")
-    target.broker.process.send_signal(signal.SIGSTOP)
+    suspend(target.broker.process)
     try:
         restore, _ = system.start("restore", system.dmq, "restore", backup.folder, "-b", target.address)
         for part in "/saved/", "socket:":

@@ -12,7 +12,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
 from clusters import ALONE, NODES, WITHOUT_BALANCER, Cluster
-from harness import AUTHORIZER, ROOT, SECURED
+from harness import AUTHORIZER, ROOT, SECURED, suspend
 from health_reports import finding, gone
 from kafka_installation import KafkaInstallation
 from scripts.ports import free_port
@@ -77,7 +77,7 @@ def test_a_node_that_hangs_counts_as_stopped(system):
     cluster.dmq("topic", "create", "events", "-p", 3)
     paused = leader_of(cluster) % 3 + 1
     process = cluster.running.pop(paused)
-    process.send_signal(signal.SIGSTOP)
+    suspend(process)
     assert can_stop(cluster, cluster.nodes[0]) == (1, ["no-majority", "no-writes"])
     assert can_stop(cluster, paused) == (0, [])
     process.send_signal(signal.SIGCONT)

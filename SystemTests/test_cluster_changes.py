@@ -3,7 +3,6 @@
 import itertools
 import json
 import re
-import signal
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -11,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from clusters import WITHOUT_BALANCER, Cluster
+from harness import suspend
 from mirror_sites import Site
 from queue_jobs import Jobs
 from relays import METADATA, Relay
@@ -138,7 +138,7 @@ def test_a_trim_follows_a_leader_that_changes(system):
     place(cluster, [4])
     place(cluster, [4, 1, 2])
     eventually(lambda: len(cluster.partitions("events")[0]["isr"]) == 3)
-    cluster.running[4].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[4])
     line = ["topic", "trim", "events", "--before-offset", "2", "--verbose", "-b", cluster.addresses[1]]
     trim, log = system.start("trim", system.dmq, *line)
     eventually(lambda: leaders(cluster) != {4})
@@ -253,7 +253,8 @@ def test_a_deletion_that_its_client_has_given_up_is_not_forwarded_later(system):
     cluster.dmq("topic", "create", "events", "--partitions", 1)
     cluster.stop(1, kills=True)
     words = ("topic", "delete", "events", "-b", cluster.addresses[2], "--timeout", "1s")
-    assert "did not answer DeleteTopics" in system.run(system.dmq, *words).output
+    # Broker 2 holds back metadata that name the killed leader, so an attempt can end before its deletion.
+    eventually(lambda: "did not answer DeleteTopics" in system.run(system.dmq, *words).output)
     cluster.start(1)
     # Broker 2 forwards this one after its next attempt at the deletion would have been due.
     cluster.catch_up()

@@ -11,7 +11,7 @@ import pytest
 
 from clusters import ALONE, NODES, Cluster, Quorum
 from damaged_logs import create
-from harness import Broker
+from harness import Broker, suspend
 from health_reports import finding
 from mirror_sites import Site
 from object_stores import QUICK_TIERING
@@ -138,14 +138,14 @@ def test_a_paused_original_keeps_its_place_until_it_is_fenced(original):
     node = original.quorum()["leader"] % 3 + 1
     process, (address, settings) = original.running[node], elsewhere(original, 21)
     copy_volume(original, node, original.data("clone"))
-    process.send_signal(signal.SIGSTOP)
+    suspend(process)
     original.launch(node, settings, name="clone")
     time.sleep(3)
     process.send_signal(signal.SIGCONT)
     await_waiting(original, "clone")
 
     original.stop("clone")
-    process.send_signal(signal.SIGSTOP)
+    suspend(process)
     original.launch(node, settings, name="clone")
     wait_for("the clone takes over", lambda: "unfenced by the controller" in original.log("clone"))
     process.send_signal(signal.SIGCONT)
@@ -171,7 +171,7 @@ def test_an_original_that_returns_after_its_clone_reports_what_it_lacks(original
     if absence == "killed":
         original.stop(node, kills=True)
     else:
-        process.send_signal(signal.SIGSTOP)
+        suspend(process)
     settings = original.settings_of(node)
     original.addresses[node], moved = elsewhere(original, 21)
     original.launch(node, settings | moved, name="clone")

@@ -8,6 +8,7 @@ import pytest
 
 from clusters import Cluster, http
 from damaged_logs import flip
+from harness import suspend
 from health_reports import wait_until_gone
 from mirror_sites import Site
 from relays import LIST_GROUPS, SCRUB, Relay
@@ -129,7 +130,7 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
     for copy in cluster.folder.glob(f"*/{log.parent.name}/{log.name}"):
         flip(copy, 100)
     cluster.dmq("cluster", "scrub", status=None)
-    cluster.running[node].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[node])
     try:
         report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1])
     finally:

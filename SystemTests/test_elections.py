@@ -3,7 +3,6 @@
 import base64
 import re
 import shutil
-import signal
 import struct
 import uuid
 
@@ -12,9 +11,11 @@ from confluent_kafka import Producer
 
 from clusters import Cluster
 from damaged_logs import SETTINGS, VALUES, create, write
+from harness import suspend
 from scripts.frames import request
 from scripts.waiting import PATIENCE_SECONDS, eventually, wait_for
 from single_requests import ask
+from volume_copies import copy_volume
 
 pytestmark = pytest.mark.seconds(10)
 BATCH = len(VALUES)
@@ -52,10 +53,7 @@ def stop_in_turn(cluster, *nodes, kills=False):
 
 def keep(cluster, node):
     """Copies the volume, as a snapshot does."""
-    process = cluster.running[node]
-    process.send_signal(signal.SIGSTOP)
-    shutil.copytree(cluster.data(node), cluster.data(f"kept-{node}"))
-    process.send_signal(signal.SIGCONT)
+    copy_volume(cluster, node, cluster.data(f"kept-{node}"))
 
 
 def detach(cluster, *nodes):
@@ -142,7 +140,7 @@ def test_a_silent_broker_does_not_hold_up_an_unclean_election(system, is_automat
     cluster.start(2, 3, waits=False)
     eventually(lambda: all(cluster.log(node).count("unfenced by the") == 2 for node in (2, 3)))
     assert state(cluster)["isr"] == [4]
-    cluster.running[3].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[3])
     cluster.stop(4, kills=True)
     eventually(lambda: state(cluster)["leader"] != 4)
     if not is_automatic:

@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record import MemoryRecordsBuilder
 
 from clusters import WITHOUT_BALANCER, Cluster
+from harness import suspend
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -86,7 +87,7 @@ def test_no_forwarded_batch_overtakes_one_that_waits_for_a_stalled_follower(syst
     new.list_topics("events")
     new.produce("other", "gets a producer ID")
     assert known.flush(PATIENCE_SECONDS) + new.flush(PATIENCE_SECONDS) == 0
-    cluster.running[stalled].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[stalled])
     # The first batch answers the follower's last fetch, so it never gets the next ones.
     send(known)
     send(known, new)

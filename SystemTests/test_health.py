@@ -13,7 +13,7 @@ import pytest
 
 from clusters import Cluster
 from commands import dmq
-from harness import SCRIPTS, SECURED, SECURED_NODES
+from harness import SCRIPTS, SECURED, SECURED_NODES, suspend
 from health_reports import codes, gone, report, told
 from rest_client import Rest, basic
 from scripts.waiting import wait_for
@@ -55,7 +55,7 @@ def test_the_command_rest_and_the_metrics_have_the_same_checks_and_findings(syst
     assert (results["quorum"], results["disks"], results["mirrors"]) == ("found", "not-made", "well")
 
     # The last node has no leader of the quorum, and waits for a silent one.
-    cluster.running[2].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[2])
     try:
         lost = ("no-majority", "broken")
         wait_for("the metric", lambda: lost in findings_in(cluster.metrics_page(3)), pause=0.5)
@@ -69,7 +69,7 @@ def test_the_metrics_of_a_broker_show_that_its_only_controller_is_paused(system)
     cluster.launch(1, {"process.roles": "controller"})
     cluster.start(2)
     wait_for("an examination", lambda: "dmq_health_check_made{" in cluster.metrics_page(2))
-    cluster.running[1].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[1])
     start = time.monotonic()
     try:
         lost = ("no-majority", "broken")

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import pytest
 
 from clusters import ALONE
-from harness import listener, make_certificates, stores
+from harness import listener, make_certificates, stores, suspend
 from health_reports import finding
 from process_limits import raise_file_limit
 from realms import (
@@ -365,7 +365,7 @@ def present_at_once(node, tokens, stack):
     peers = [stack.enter_context(connect(node.bootstrap)) for _ in tokens]
     for peer in peers:
         choose_mechanism(peer, "GSSAPI")
-    node.running[1].send_signal(signal.SIGSTOP)
+    suspend(node.running[1])
     for peer, token in zip(peers, tokens, strict=True):
         frame = struct.pack(">hhihi", 36, 0, 7, 0, len(token)) + token
         peer.sendall(struct.pack(">i", len(frame)) + frame)

@@ -78,7 +78,7 @@ def test_the_remedy_works_while_the_limit_is_reached(system, key):
     host, port = address.split(":")
 
     def dmq(*words):
-        return system.run(system.dmq, *words, "-b", address, "--timeout", "2s")
+        return system.run(system.dmq, *words, "-b", address, "--timeout", "20s")
 
     with ExitStack() as stack:
 

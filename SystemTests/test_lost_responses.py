@@ -8,6 +8,7 @@ import threading
 import pytest
 
 from clusters import NODES, Cluster
+from harness import suspend
 from relays import METADATA, Relay
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
@@ -141,7 +142,7 @@ def test_a_voter_is_replaced_while_another_stalls(system):
 
         def respond(self, request, pass_on):
             if self.once.acquire(blocking=False):
-                process.send_signal(signal.SIGSTOP)
+                suspend(process)
                 release.start()
             return pass_on(request)
 

@@ -16,7 +16,7 @@ import confluent_kafka
 import pytest
 
 from clusters import ALONE, Cluster, http
-from harness import SECURED, SECURED_NODES
+from harness import SECURED, SECURED_NODES, suspend
 from health_reports import codes, finding, report
 from rest_client import basic
 from scripts.frames import choose_mechanism, connect, request, request_on, send_token, text_field
@@ -108,7 +108,7 @@ def test_a_waiting_node_does_not_log_the_pings_of_others(system):
 @pytest.mark.release
 def test_health_examines_a_node_that_begins_to_answer_after_a_third_of_the_time(system):
     cluster = Cluster(system, ALONE, voters=1)
-    cluster.running[1].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[1])
     threading.Timer(5.7, cluster.running[1].send_signal, [signal.SIGCONT]).start()
     cluster.dmq("cluster", "health", "--timeout", "15s")
 

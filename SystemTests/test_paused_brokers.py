@@ -1,12 +1,12 @@
 """Commands go on at another broker when the one that they wait for is paused."""
 
-import signal
 import subprocess
 
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import WITHOUT_BALANCER, Cluster
+from harness import suspend
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
@@ -38,7 +38,7 @@ def test_commands_follow_a_paused_leader_and_coordinator(system):
         try:
             print("before", file=writer.stdin, flush=True)
             eventually(lambda: all("before" in log.read_text() for _, log in readers))
-            cluster.running[victim].send_signal(signal.SIGSTOP)
+            suspend(cluster.running[victim])
             later = [
                 start("consume", "events", "--exit"),
                 start("group", "describe", "readers"),

@@ -16,7 +16,7 @@ from confluent_kafka import ElectionType, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import WITHOUT_BALANCER, Cluster
-from harness import ROOT
+from harness import ROOT, suspend
 from relays import LIST_GROUPS, METADATA
 from scripts.frames import connect, request_on
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -53,7 +53,7 @@ def test_records_with_acks_1_reach_a_stalled_follower_before_it_leads(system, ch
     if change == "election":
         assign(cluster, "events", [[3, 2, 1]])
     stalled = cluster.running.pop(3)
-    stalled.send_signal(signal.SIGSTOP)
+    suspend(stalled)
     # More than the sockets between the brokers hold.
     producer, errors = Producer(cluster.client_settings | {"acks": 1, "log_level": 0}), []
     for _ in range(100):

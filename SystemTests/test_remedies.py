@@ -9,7 +9,7 @@ import pytest
 
 from clusters import ALONE, WITHOUT_BALANCER, Cluster
 from damaged_logs import create
-from harness import SECURED
+from harness import SECURED, suspend
 from health_reports import codes, findings, gone, printed, told
 from runbook_entries import Address, following
 from scripts.ports import free_port
@@ -182,7 +182,7 @@ def test_a_replica_catches_up(system):
 @pytest.mark.seconds(20)
 def test_a_paused_node_goes_on(system):
     cluster = with_brokers(system, {}, 2)
-    cluster.running[2].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[2])
     with following("node-silent", cluster) as step:
         assert step.found["nodes"] == [2]
         cluster.running[2].send_signal(signal.SIGCONT)

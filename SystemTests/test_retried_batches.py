@@ -11,6 +11,7 @@ from confluent_kafka import Producer, TopicCollection
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import WITHOUT_BALANCER, Cluster
+from harness import suspend
 from relays import PRODUCE, Relay
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
@@ -36,7 +37,7 @@ def test_librdkafka_writes_no_record_twice_when_too_few_replicas_are_in_sync_for
     assert producer.flush(PATIENCE_SECONDS) == 0
     # The next batch waits for the follower, and holds up the responses to the two after it.
     follower = cluster.running.pop(2)
-    follower.send_signal(signal.SIGSTOP)
+    suspend(follower)
     send("appended")
     require_in_sync(3)
     send("refused")

@@ -18,7 +18,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from opentelemetry.proto.trace.v1.trace_pb2 import Span
 
 from clusters import Cluster
-from harness import SECURED_NODES, make_certificates, stores
+from harness import SECURED_NODES, make_certificates, stores, suspend
 from rest_client import basic
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
@@ -324,7 +324,7 @@ def test_no_batch_overtakes_one_that_was_refused_while_the_registry_was_away(sys
     assert send(Producer(cluster.client_settings), "orders", framed(known)) is None
     producer.list_topics("orders")
     newest = registry(cluster, 2).register_schema("orders-value", avro(doc="new"))
-    cluster.running[2].send_signal(signal.SIGSTOP)
+    suspend(cluster.running[2])
     for schema_id in (newest, known):
         producer.produce("orders", framed(schema_id))
     wait_for("the refusal", lambda: "registry is not available" in cluster.log(1) or not producer.flush(0))

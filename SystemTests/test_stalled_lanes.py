@@ -16,7 +16,7 @@ from kio.serial import entity_reader
 
 from clusters import Cluster
 from commands import dmq
-from harness import Broker
+from harness import Broker, suspend
 from health_reports import gone
 from runbook_entries import Address, following
 from scripts.frames import connect, request_on, text_field
@@ -185,7 +185,7 @@ def test_the_watch_sleeps_on_an_idle_node_and_ignores_a_pause(system):
 
     wait_for("a sleep that is longer than the alarm's delay", sleeps)
     before = count_wake_ups()
-    process.send_signal(signal.SIGSTOP)
+    suspend(process)
     time.sleep(4)
     process.send_signal(signal.SIGCONT)
     wait_for("the alarm", lambda: count_wake_ups() > before + 1)

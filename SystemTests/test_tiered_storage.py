@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, OffsetSpec
 
 from clusters import Cluster
-from harness import ROOT
+from harness import ROOT, suspend
 from object_stores import BUCKET, QUICK_TIERING, SECRET, Response, S3Server, StoredObject, error
 from rest_client import TIMEOUT_SECONDS, Rest
 from scripts.group_offsets import commit_offsets, fetch_offsets
@@ -146,7 +146,7 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
     eventually(lambda: old.read(0, 0, 0) == sorted(written))
     check_other_client(old, [one for one in written if one[0] == 0])
 
-    server.process.send_signal(signal.SIGSTOP)
+    suspend(server.process)
     tail = old.write(300, 3)
     assert old.read(*[min(one[1] for one in tail if one[0] == number) for number in range(3)]) == tail
     eventually(lambda: re.search("object store fails.*timed out", old.dmq("cluster", "health", status=None)))
@@ -157,7 +157,7 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
     assert len(Rest(old.address).get("storage/usage/events/tiers")["tiers"]) == 3
 
     # These are lost with the nodes.
-    server.process.send_signal(signal.SIGSTOP)
+    suspend(server.process)
     old.write(3, 3)
     old.destroy()
     server.process.send_signal(signal.SIGCONT)

@@ -1,22 +1,18 @@
 """Takes snapshots of the disks of nodes, and detaches them."""
 
-import os
 import signal
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
 from clusters import Cluster, Settings
-from harness import Finished
+from harness import Finished, suspend
 
 
 def copy_volumes(cluster: Cluster, targets: Mapping[int, Path]) -> None:
     """Like snapshots of the nodes' disks at one moment. A later one could have a commit that most lack."""
     processes = [cluster.running[node] for node in targets]
-    for process in processes:
-        process.send_signal(signal.SIGSTOP)
-    for process in processes:
-        os.waitpid(process.pid, os.WUNTRACED)
+    suspend(*processes)
     for node, target in targets.items():
         target.parent.mkdir(exist_ok=True)
         subprocess.run(["cp", "-a", cluster.data(node), target], check=True)
