@@ -35,11 +35,13 @@ QUICK_TIERING = {
 class Zones(Cluster):
     """Node N is in the rack zone-N, and has a replica of the only partition of `events`."""
 
-    def __init__(self, system):
+    def __init__(self, system, settings=None):
         bucket = system.new_path("bucket")
         bucket.mkdir()
         store = {"dmq.remote.storage.url": f"file://{bucket}"}
-        super().__init__(system, {**WITHOUT_BALANCER, **QUICK_TIERING, **store, "dmq.lanes": 2})
+        super().__init__(
+            system, {**WITHOUT_BALANCER, **QUICK_TIERING, **store, "dmq.lanes": 2, **(settings or {})}
+        )
         wait_for("three brokers", lambda: "all is well: 3 brokers" in self.health())
         self.dmq("topic", "create", "events", "-p", 1, "-r", 3)
         self.catch_up()
@@ -147,7 +149,8 @@ def has_rack_reads(address):
 @pytest.mark.alone
 @pytest.mark.seconds(15)
 def test_clients_read_in_their_rack_and_each_transfer_is_counted_once(system):
-    cluster = Zones(system)
+    # A pause of the leader would demote it, and another node would count the bytes.
+    cluster = Zones(system, {"dmq.broker.silence.timeout.ms": 0})
     leader, near, far = cluster.leader, cluster.near, cluster.far
     written = cluster.caused_by(Cluster.fill, COUNT)
     size = written[leader, "produce", "unknown"]

@@ -14,6 +14,7 @@ from clusters import WITHOUT_BALANCER, Cluster
 from harness import suspend
 from relays import PRODUCE, Relay
 from scripts.waiting import PATIENCE_SECONDS, wait_for
+from single_requests import ask
 
 
 @pytest.mark.seconds(6)
@@ -32,6 +33,13 @@ def test_librdkafka_writes_no_record_twice_when_too_few_replicas_are_in_sync_for
 
     def require_in_sync(count):
         cluster.dmq("config", "set", "--topic", "events", f"min.insync.replicas={count}")
+        cluster.catch_up()
+
+    def log_end():
+        """The replica ID -2 also sees the records beyond the high watermark."""
+        topics = [{"name": "events", "partitions": [{"partition_index": 0, "timestamp": -1}]}]
+        answer = ask(cluster.addresses[1], "list_offsets", 1, replica_id=-2, topics=topics)
+        return answer.topics[0].partitions[0].offset
 
     send("first")
     assert producer.flush(PATIENCE_SECONDS) == 0
@@ -39,6 +47,7 @@ def test_librdkafka_writes_no_record_twice_when_too_few_replicas_are_in_sync_for
     follower = cluster.running.pop(2)
     suspend(follower)
     send("appended")
+    wait_for("the append", lambda: log_end() == 2)
     require_in_sync(3)
     send("refused")
     require_in_sync(2)

@@ -223,7 +223,8 @@ def test_topic_of_another_registry_is_read_only_until_it_is_handed_over(system):
     for topic in ["_schemas", "expiring"]:
         create(cluster, topic, {"retention.ms": "1"})
         assert send(producer, topic, value, key=key) is None
-    wait_for("retention", lambda: "deleted" not in cluster.dmq("consume", "expiring", "--exit"))
+    # The command fails with a message if retention overtakes it.
+    wait_for("retention", lambda: not cluster.dmq("consume", "expiring", "--exit", status=None))
     assert send(producer, "_schemas", "noise") is None
     assert registry(cluster).register_schema("s", avro()) == 41
     assert "dmq schema take-over" in refusal(registry(cluster).register_schema, "t", avro()).error_message

@@ -26,6 +26,8 @@ def counted_folders(cluster, count):
         return len(found) == count and all(one["records"] is not None for one in found) and found
 
     eventually(listed)
+    # The next command may ask a node that still takes a returned broker for offline.
+    cluster.catch_up()
     return listed()
 
 
@@ -175,6 +177,7 @@ def test_a_drain_names_the_lost_records_that_would_stay_behind(system):
     cluster = with_damaged_tail(system)
     # The topics of a single node grow to three replicas, so a drain needs a fourth broker.
     cluster.start(2, 3, 4)
+    cluster.catch_up()
     drain = ("broker", "drain", 1, "--dry-run")
     assert "has 14 lost records set aside" in cluster.dmq(*drain)
     cluster.dmq("set-aside", "restore", "events", "--to", "events-restored")

@@ -87,10 +87,12 @@ def test_other_brokers_lead_while_a_lane_is_stalled(system, lane):
 
     cluster.dmq("topic", "create", "events", "--partitions", PARTITIONS, "--replication-factor", 3)
     write_to_all(address, PARTITIONS)
-    assert count_led() > 0
     # The first lane accepts connections, so they are opened before.
     connections = [connect(cluster.addresses[3]) for _ in range(4)]
-    assert all(3 in leaders_told(one) for one in connections)
+    # A pause during the creation of so many partitions demotes a broker until its probation ends.
+    wait_for(
+        "broker 3 to lead", lambda: count_led() > 0 and all(3 in leaders_told(one) for one in connections)
+    )
     with contextlib.ExitStack() as stall:
         stall.enter_context(stopped_lane(cluster.running[3], lane))
         wait_for("the verdict", lambda: re.search(rf"lane is stalled.* lane={lane}\b", cluster.log(3)))

@@ -13,6 +13,7 @@ from health_reports import finding
 from rest_client import basic
 from scripts.frames import choose_mechanism, connect, send_token
 from scripts.ports import free_port
+from scripts.waiting import eventually
 
 
 @pytest.mark.seconds(12)
@@ -36,14 +37,18 @@ def test_clients_try_again_at_a_node_with_an_empty_disk(system, roles):
         login = ["-X", "sasl.username=alice", "-X", f"sasl.password={secret}"]
         return system.run(system.dmq, "cluster", "quorum", "-b", clients, *login, "--timeout", f"{seconds}s")
 
-    assert "the node is starting, and does not know this user" in ask("secret", 1).output
+    def is_put_off(finished, words):
+        """A short time-out can end before the node has answered. No answer may blame the password."""
+        assert "invalid credentials" not in finished.output
+        return words in finished.output
+
+    eventually(lambda: is_put_off(ask("secret", 1), "the node is starting, and does not know this user"))
     with pytest.raises(urllib.error.HTTPError) as refusal:
         urllib.request.urlopen(urllib.request.Request(f"http://{clients}/metrics", headers=basic("alice")))
     assert refusal.value.code == 503
     kcat = ["kcat", "-L", "-b", clients, "-m", 2, "-X", "security.protocol=SASL_PLAINTEXT"]
     kcat += ["-X", "sasl.mechanism=SCRAM-SHA-256", "-X", "sasl.username=alice", "-X", "sasl.password=secret"]
-    output = system.run(*kcat).output
-    assert "Disconnected" in output and "invalid credentials" not in output
+    eventually(lambda: is_put_off(system.run(*kcat), "Disconnected"))
 
     with connect(clients) as early:
         choose_mechanism(early, "SCRAM-SHA-256")

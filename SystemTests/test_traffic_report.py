@@ -14,6 +14,8 @@ from rest_client import Rest, basic
 from scripts.waiting import eventually
 
 WRITTEN = pytest.approx(200 * RECORD_BYTES, rel=0.1)
+# A pause of a broker would demote it, and move its partition's leader to another rack.
+FIXED_LEADERS = {**WITHOUT_BALANCER, "dmq.broker.silence.timeout.ms": 0}
 
 
 def led_by(cluster, node):
@@ -39,7 +41,7 @@ def without_rates(value):
 
 @pytest.mark.seconds(6)
 def test_records_without_keys_stay_in_the_rack_while_it_has_a_leader(system):
-    cluster = RackedCluster(system, WITHOUT_BALANCER)
+    cluster = RackedCluster(system, FIXED_LEADERS)
     cluster.create("logs")
     cluster.catch_up()
     near, everywhere = led_by(cluster, 2), {0, 1, 2}
@@ -80,7 +82,7 @@ def test_records_without_keys_stay_in_the_rack_while_it_has_a_leader(system):
 
 @pytest.mark.seconds(6)
 def test_the_report_adds_up_all_brokers_and_its_advice_can_be_followed(system):
-    cluster = RackedCluster(system, WITHOUT_BALANCER)
+    cluster = RackedCluster(system, FIXED_LEADERS)
     rest = Rest(cluster.addresses[1])
     cluster.create("logs")
     cluster.catch_up()
