@@ -42,7 +42,13 @@ def test_a_damaged_voter_returns_and_removes_only_deleted_topics(cluster):
     wait_for("the log is whole", lambda: "metadata log repaired" in cluster.log(1))
     wait_for("the deleted topic is gone", lambda: not list(data.glob("deleted-*")))
     cluster.wait_until_healthy()
-    assert "KiB in stray folders" in cluster.must("cluster", "health")
+
+    def has_advice():
+        """The node measures its stray folders in the background, on a timer."""
+        finished = cluster.attempt("cluster", "health")
+        return finished.returncode == 0 and "KiB in stray folders" in finished.stdout
+
+    wait_for("the advice", has_advice)
     assert list(data.glob("unknown-0.*-stray/*.log"))
 
 

@@ -39,8 +39,14 @@ def test_a_node_that_waits_for_its_quorum_says_so(system):
     cluster.stop(*cluster.nodes, kills=True)
     cluster.launch(node)
     assert "start 2 of voters 1, 2, 3" in finding(system, cluster.addresses[node], "quorum-awaited")["remedy"]
-    failure = cluster.dmq("topic", "list", "--timeout", "2s", status=1)
-    assert "SASL" not in failure and "dmq cluster health" in failure
+
+    def points_to_health():
+        """On a busy machine the command can time out before the node has answered."""
+        failure = cluster.dmq("topic", "list", "--timeout", "2s", status=1)
+        assert "SASL" not in failure
+        return "dmq cluster health" in failure
+
+    eventually(points_to_health)
     assert "dmq cluster health" in json.dumps(cluster.http(node, "/health/ready")[1])
     status, answer = cluster.http(node, "/api/v1/overview")
     assert status == 503 and "Start 2 of voters" in answer["hint"]

@@ -17,7 +17,9 @@ LOADED = "dmq_log_cold_read_bytes_total"
 def test_a_follower_drops_records_and_serves_them_after_a_failover(system):
     if subprocess.check_output(["stat", "-f", "-c", "%T", system.folder], text=True).strip() == "tmpfs":
         pytest.skip("tmpfs keeps all pages in memory")
-    cluster = Cluster(system, {**WITHOUT_BALANCER, "dmq.memory.bytes": 128 << 20}, voters=1)
+    # After a pause the leader would be demoted for its silence, and the two brokers would swap their roles.
+    settings = {**WITHOUT_BALANCER, "dmq.memory.bytes": 128 << 20, "dmq.broker.silence.timeout.ms": 0}
+    cluster = Cluster(system, settings, voters=1)
     cluster.start(2)
     topic = NewTopic("events", 1, replica_assignment=[[2, 1]], config={"min.insync.replicas": "1"})
     admin = AdminClient(cluster.client_settings)

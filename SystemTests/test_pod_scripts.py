@@ -198,16 +198,19 @@ def test_pods_may_go_only_when_their_brokers_are_drained(system, pod):
 @pytest.mark.seconds(14)
 @pytest.mark.parametrize("successor", ["192.0.2.3", ""], ids=["running", "without an address"])
 def test_the_hook_ends_when_another_pod_has_taken_its_name_but_not_for_a_stale_name(system, pod, successor):
-    named = pod.root / "named"
+    named, answered = pod.root / "named", pod.root / "answered"
     # The node is ready, and must not stop.
     pod.stand_in("curl", "printf 192.0.2.1")
     pod.stand_in("dmq", "exit 1")
-    pod.stand_in("getent", f'if [ $2 = shop-2.shop ]; then cat {named}; else echo "192.0.2.2 STREAM"; fi')
+    answer = f"tee -a {answered} <{named}"
+    pod.stand_in("getent", f'if [ $2 = shop-2.shop ]; then {answer}; else echo "192.0.2.2 STREAM"; fi')
     pod.variables["HOSTNAME"] = "shop-2"
     named.write_text("192.0.2.9 STREAM\n")
     hook, _ = system.start("hook", *pod.command("wait-for-voters.sh", "shop", 3, "http", 9093))
     for seconds, address in [(6, "192.0.2.2"), (2, successor)]:
         time.sleep(seconds)
+        # The hook recognizes a successor only after it has seen the name lead to its own pod.
+        wait_for("the look-up", lambda: answered.exists() and named.read_text() in answered.read_text())
         assert hook.poll() is None
         named.write_text(f"{address} STREAM\n")
     assert hook.wait(40) == 0
