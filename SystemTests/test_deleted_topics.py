@@ -95,6 +95,8 @@ def test_a_deleted_topic_outlasts_failovers_and_a_new_disk_until_its_time_ends(s
         eventually(lambda: "all is well" in cluster.health())
     queue.dmq("queue list")
     cluster.dmq("topic", "undelete", "jobs")
+    # The command waits for a late node only briefly.
+    cluster.catch_up()
     assert queue.drain() == "cd"
     assert len(cluster.partitions("jobs")[0]["isr"]) == 3
 

@@ -93,7 +93,7 @@ def test_one_voter_grows_to_the_three_of_its_list(system, order):
         # As the chart's init container does.
         offline(site, 2, "format")
         site.start(2, 3)
-        assert "events" in site.ask(2, "topic", "list").output
+        assert "events" in dmq(system, f"topic list -b {site.addresses[2]}")
     site.stop(1)
     if order == "old node in between":
         site.launch(2)

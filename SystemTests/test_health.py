@@ -48,6 +48,8 @@ def test_the_command_rest_and_the_metrics_have_the_same_checks_and_findings(syst
             "the metric", lambda node=node: findings_in(cluster.metrics_page(node)) == stopped, pause=0.5
         )
     assert made % ("disks", 0) in cluster.metrics_page(2)
+    # The finding can precede the fencing, which would change the checks between the two examinations.
+    cluster.wait_offline(1)
     checks = report(system, cluster.addresses[2])["checks"]
     assert checks == Rest(cluster.addresses[2]).get("overview")["checks"]
     assert [one["name"] for one in checks] == CHECKS

@@ -297,6 +297,8 @@ def test_three_nodes_and_a_stopped_one_are_reported(system):
     assert system.run(system.dmq, "cub", "kafka-ready", "-b", cluster.bootstrap, 3, 60).status == 0
     kafka("topics --create --topic a --replica-assignment 1:2:3 --config min.insync.replicas=2")
     kafka("topics --create --topic b --replica-assignment 3")
+    # Each tool asks any of the nodes, and a creation waits for a late one only briefly.
+    cluster.catch_up()
     assert kafka("broker-api-versions").count(" -> (") == 3
     assert kafka("metadata-quorum describe --status").count('"id"') == 3
     assert kafka("metadata-quorum describe --replication").count("Follower") == 2

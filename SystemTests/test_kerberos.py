@@ -185,7 +185,8 @@ def test_a_client_names_the_cause(realm, node):
     realm.run("kadmin.local", "delprinc", "-force", "alice")
     assert f"alice@{REALM}' not found in Kerberos database" in refusal(usual)
     realm.stop()
-    assert "Cannot contact any KDC" in refusal(usual, "--timeout", "2s")
+    # On a busy machine the time can end before the first attempt has failed.
+    eventually(lambda: "Cannot contact any KDC" in refusal(usual, "--timeout", "2s"))
 
 
 def test_a_new_keytab_needs_no_restart(system, realm, node):
