@@ -59,6 +59,8 @@ def test_one_wrong_address_of_three_is_told_from_a_broker_that_is_down(system):
         }
         cluster.launch(node, settings)
     eventually(lambda: all(map(cluster.is_ready, cluster.founders)) and "well: 3 brokers" in cluster.health())
+    # The addresses are checked as node 1 lists them, and it may know less than the controller.
+    cluster.catch_up()
     output = dmq(system, f"cluster health -b {outer[1]}", status=1)
     assert f"broker 3 advertises {advertised[3]}" in output and output.count("advertises") == 1
     assert "quorum" not in output and "at risk" not in output
@@ -78,5 +80,7 @@ def test_health_names_an_address_that_all_brokers_advertise(system):
         }
         cluster.launch(node, settings)
     eventually(lambda: all(map(cluster.is_ready, cluster.founders)) and "well: 3 brokers" in cluster.health())
+    # The addresses are checked as node 1 lists them, and it may know less than the controller.
+    cluster.catch_up()
     output = dmq(system, f"cluster health -b 127.0.0.1:{ports[1]}", status=1)
     assert f"advertises 127.0.0.1:{ports[1]} (so does another broker)" in output and "quorum" not in output

@@ -1,5 +1,6 @@
 """Restored volumes that are not detached, and reach the bucket of their original."""
 
+import os
 import re
 import subprocess
 import time
@@ -56,6 +57,10 @@ class Site(Cluster):
 
     def objects(self):
         return {path: path.read_bytes() for path in self.bucket.rglob("*") if path.is_file()}
+
+    def has_object(self):
+        """Opens no file, because a running node renames its drafts. A draft is no object yet."""
+        return any(names for folder, _, names in os.walk(self.bucket) if not folder.endswith("/.drafts"))
 
     def remedy(self, pattern):
         text = finding(self.system, self.bootstrap, CODE)["remedy"]
@@ -159,7 +164,7 @@ def test_metadata_without_a_token_take_the_bucket_only_if_nobody_renews_it(syste
     original.launch(1, {"remote.log.manager.task.interval.ms": 1 << 40})
     wait_for("the start", lambda: original.is_ready(1))
     original.create("events", uploads=False)
-    wait_for("the manifest", original.objects)
+    wait_for("the manifest", original.has_object)
     copy_volume(original, 1, copy.data(1))
     original.stop(1)
     original.addresses[1] = original.addresses[2]

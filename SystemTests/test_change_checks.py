@@ -207,6 +207,8 @@ def test_fragile_topics_and_brokers_are_refused_or_named(system):
     cluster.catch_up()
     assert "throttle" not in dmq("topic alter events -r 3 --dry-run")
     dmq("config set -t events follower.replication.throttled.replicas=*")
+    # Each of the next commands reads the topic's settings from any broker.
+    cluster.catch_up()
     eventually(lambda: "1000 bytes per second" in dmq("topic alter events -r 3 --dry-run"))
     (home,) = cluster.partitions("events")[0]["replicas"]
     assert "1000 bytes per second" in dmq(f"broker drain {home} --dry-run", None)

@@ -56,6 +56,8 @@ def test_slow_disks_on_all_nodes_keep_the_leaders_spread_and_elect_a_controller(
 def test_a_broker_that_is_emptied_by_hand_stays_empty_until_it_is_released(system, release):
     cluster = Cluster(system)
     cluster.dmq("topic", "create", "events", "-p", 12, "-r", 1)
+    # The command waits only 2 s for a broker that lags, and without the topic nothing would be moved.
+    cluster.catch_up()
     for number, partition in enumerate(cluster.partitions("events")):
         if partition["replicas"] == [3]:
             move(cluster, [1 + number % 2], partition=number)
