@@ -217,6 +217,8 @@ def test_the_last_release_takes_the_new_values_and_keeps_its_security(site, syst
         del spec["template"]["metadata"]["annotations"]["checksum/settings"]
         pod = spec["template"]["spec"]
         del pod["containers"][0]["lifecycle"]
+        # The released chart ends a recovery after ten minutes.
+        del pod["containers"][0]["startupProbe"]["failureThreshold"]
         # The released chart has no volume for maintenance.
         for items in (pod["volumes"], pod["initContainers"][0]["volumeMounts"]):
             items[:] = [item for item in items if item["name"] != "dmq-maintenance"]

@@ -255,8 +255,17 @@ def test_an_offloaded_write_that_finds_the_disk_full_loses_and_repeats_nothing(s
         create(system, broker.address, "events", 3)
         with Writer({"bootstrap.servers": broker.address}, "events", 30, 20_000) as writer:
             wait_for("records", lambda: have_records(disk / "data", "events", 3))
-            wait_for("a failed write", lambda: fill(disk / "other") or "appends lost" in log.read_text())
-            (disk / "other").unlink()
+
+            def loses_appends():
+                """If the broker notices the full disk before a write does, it refuses appends instead."""
+                full = "log directory full"
+                count = log.read_text().count(full)
+                wait_for("a full disk", lambda: fill(disk / "other") or log.read_text().count(full) > count)
+                (disk / "other").unlink()
+                writer.advance()
+                return "appends lost" in log.read_text()
+
+            wait_for("a failed write", loses_appends)
         broker.kill()
         broker = system.broker(settings, disk / "data")
         expect_all({"bootstrap.servers": broker.address}, writer)
