@@ -212,13 +212,13 @@ def test_the_last_release_takes_the_new_values_and_keeps_its_security(site, syst
 
     site.helm(*earlier)
     after = site.contents()["StatefulSet/shop-dmq"][0]
+    # The released chart ends a recovery after ten minutes, and this one after a day.
+    before["template"]["spec"]["containers"][0]["startupProbe"]["failureThreshold"] = 43_200
     # The chart's scripts may change.
     for spec in (before, after):
         del spec["template"]["metadata"]["annotations"]["checksum/settings"]
         pod = spec["template"]["spec"]
         del pod["containers"][0]["lifecycle"]
-        # The released chart ends a recovery after ten minutes.
-        del pod["containers"][0]["startupProbe"]["failureThreshold"]
         # The released chart has no volume for maintenance.
         for items in (pod["volumes"], pod["initContainers"][0]["volumeMounts"]):
             items[:] = [item for item in items if item["name"] != "dmq-maintenance"]
