@@ -35,6 +35,8 @@ SMALL_NODES = {
 ONE_LANE = {"dmq.lanes": 1}
 _DEFAULTS = {**SMALL_NODES, **ONE_LANE}
 WITHOUT_BALANCER = {"dmq.balancer.enable": "false"}
+# The balancer moves no leader, and a broker that pauses is not demoted for its silence.
+FIXED_LEADERS = {**WITHOUT_BALANCER, "dmq.broker.silence.timeout.ms": 0}
 # A single node needs no list of voters.
 ALONE = {"controller.quorum.voters": ""}
 

@@ -18,7 +18,7 @@ from scripts.waiting import wait_for
 
 # This limit only ends what hangs.
 GUEST_SECONDS = 900
-# A boot takes under a minute on an idle machine.
+# A guest that hangs while it boots is reported sooner than a command that hangs.
 BOOT_SECONDS = 300
 KERNEL_ARGUMENTS = (
     "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0 fsck.mode=skip systemd.getty_auto=no"

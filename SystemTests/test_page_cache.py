@@ -8,7 +8,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from cache_loads import DROPPED
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, Cluster
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 LOADED = "dmq_log_cold_read_bytes_total"
@@ -18,8 +18,7 @@ def test_a_follower_drops_records_and_serves_them_after_a_failover(system):
     if subprocess.check_output(["stat", "-f", "-c", "%T", system.folder], text=True).strip() == "tmpfs":
         pytest.skip("tmpfs keeps all pages in memory")
     # After a pause the leader would be demoted for its silence, and the two brokers would swap their roles.
-    settings = {**WITHOUT_BALANCER, "dmq.memory.bytes": 128 << 20, "dmq.broker.silence.timeout.ms": 0}
-    cluster = Cluster(system, settings, voters=1)
+    cluster = Cluster(system, {**FIXED_LEADERS, "dmq.memory.bytes": 128 << 20}, voters=1)
     cluster.start(2)
     topic = NewTopic("events", 1, replica_assignment=[[2, 1]], config={"min.insync.replicas": "1"})
     admin = AdminClient(cluster.client_settings)

@@ -15,7 +15,7 @@ import pytest
 from confluent_kafka import ElectionType, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from harness import ROOT, suspend
 from relays import LIST_GROUPS, METADATA
 from scripts.frames import connect, request_on
@@ -44,7 +44,7 @@ def leaders(cluster, topic):
 @pytest.mark.parametrize("change", ["election", "reassignment", "stop"])
 def test_records_with_acks_1_reach_a_stalled_follower_before_it_leads(system, change):
     # The follower would be demoted for its silence, and would not be elected.
-    cluster = Cluster(system, {**WITHOUT_BALANCER, "dmq.broker.silence.timeout.ms": 0}, voters=1)
+    cluster = Cluster(system, FIXED_LEADERS, voters=1)
     cluster.start(2, 3)
     cluster.catch_up()
     admin = AdminClient({"bootstrap.servers": cluster.addresses[1], "log_level": 0})

@@ -13,7 +13,7 @@ import confluent_kafka
 import kafka
 import pytest
 
-from clusters import ALONE, WITHOUT_BALANCER, Cluster
+from clusters import ALONE, FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from commands import dmq
 from harness import RELEASED
 from mirror_sites import Site
@@ -150,7 +150,7 @@ def has_rack_reads(address):
 @pytest.mark.seconds(15)
 def test_clients_read_in_their_rack_and_each_transfer_is_counted_once(system):
     # A pause of the leader would demote it, and another node would count the bytes.
-    cluster = Zones(system, {"dmq.broker.silence.timeout.ms": 0})
+    cluster = Zones(system, FIXED_LEADERS)
     leader, near, far = cluster.leader, cluster.near, cluster.far
     written = cluster.caused_by(Cluster.fill, COUNT)
     size = written[leader, "produce", "unknown"]

@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka import Producer, TopicCollection
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from harness import suspend
 from relays import PRODUCE, Relay
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -19,7 +19,7 @@ from single_requests import ask
 
 @pytest.mark.seconds(6)
 def test_librdkafka_writes_no_record_twice_when_too_few_replicas_are_in_sync_for_a_moment(system):
-    cluster = Cluster(system, {**WITHOUT_BALANCER, "dmq.broker.silence.timeout.ms": 0}, voters=1)
+    cluster = Cluster(system, FIXED_LEADERS, voters=1)
     cluster.start(2, 3)
     cluster.catch_up()
     admin = AdminClient({"bootstrap.servers": cluster.addresses[1], "log_level": 0})

@@ -85,11 +85,15 @@ def children(process):
     return found
 
 
+def as_first_process_with_orphan(leaving):
+    """The command after these words inherits a child, which ends when the file `leaving` exists."""
+    return [*AS_FIRST_PROCESS, "sh", "-c", f'(until [ -e {leaving} ]; do sleep 0.1; done) & exec "$@"', "-"]
+
+
 def test_process_1_collects_orphans(system):
     leaving = system.new_path("leave")
-    script = f'(until [ -e {leaving} ]; do sleep 0.1; done) & exec "$@"'
     server = [system.dmq, "server", "--listen", "127.0.0.1:0", "--data-dir", system.new_path("data")]
-    broker = Broker(*system.start("broker", *AS_FIRST_PROCESS, "sh", "-c", script, "-", *server))
+    broker = Broker(*system.start("broker", *as_first_process_with_orphan(leaving), *server))
     (node,) = children(broker.process.pid)
     assert children(node)
     leaving.touch()
@@ -100,9 +104,8 @@ def test_process_1_collects_orphans(system):
 
 def test_dmq_up_as_process_1_collects_orphans_and_still_restarts_its_node(system):
     leaving, port = system.new_path("leave"), free_port()
-    script = f'(until [ -e {leaving} ]; do sleep 0.1; done) & exec "$@"'
     command = [system.dmq, "up", 1, "--dir", system.new_path("cluster"), "--port", port, "--restart", "100ms"]
-    process, log = system.start("up", *AS_FIRST_PROCESS, "sh", "-c", script, "-", *command)
+    process, log = system.start("up", *as_first_process_with_orphan(leaving), *command)
     wait_for("the cluster", lambda: "a cluster of 1" in log.read_text())
     (first,) = children(process.pid)
     assert len(children(first)) == 2

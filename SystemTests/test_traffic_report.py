@@ -7,15 +7,13 @@ import subprocess
 
 import pytest
 
-from clusters import SMALL_NODES, WITHOUT_BALANCER
+from clusters import FIXED_LEADERS, SMALL_NODES, WITHOUT_BALANCER
 from harness import SECURED_NODES
 from racked_cluster import RACKS, RECORD_BYTES, RackedCluster
 from rest_client import Rest, basic
 from scripts.waiting import eventually
 
 WRITTEN = pytest.approx(200 * RECORD_BYTES, rel=0.1)
-# A pause of a broker would demote it, and move its partition's leader to another rack.
-FIXED_LEADERS = {**WITHOUT_BALANCER, "dmq.broker.silence.timeout.ms": 0}
 
 
 def led_by(cluster, node):
