@@ -1,8 +1,11 @@
 """The web console in Chromium. tools/system-tests installs the browser only for the tests that need it."""
 
+import contextlib
+
 import pytest
 
-from clusters import Cluster
+from client_loads import MARKUP, greet, start_mixed_clients
+from clusters import ALONE, Cluster
 from commands import dmq
 from damaged_logs import damaged_node
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, SECURED, listener
@@ -130,6 +133,16 @@ def test_the_traffic_between_racks_is_shown_with_advice_and_missing_brokers(syst
     cluster.stop(2)
     cluster.wait_offline(2)
     system.script("console_traffic.py", cluster.addresses[1], RACKS[3], system.folder)
+
+
+@pytest.mark.seconds(12)
+def test_clients_are_shown_with_advice_and_their_ids_stay_text(system):
+    cluster = Cluster(system, ALONE, voters=1)
+    start_mixed_clients(cluster)
+    with contextlib.ExitStack() as stack:
+        for _ in range(9):
+            stack.enter_context(greet(cluster.addresses[1], MARKUP))
+        system.script("console_clients.py", cluster.addresses[1], MARKUP, system.folder)
 
 
 @pytest.mark.seconds(8)

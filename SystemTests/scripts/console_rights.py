@@ -43,6 +43,7 @@ STEPS = [
     (None, "acls", "User:bob", []),
     (None, "balance", "Broker 1", []),
     (None, "traffic", "broker.rack=ZONE", []),
+    (None, "clients", "What would help", []),
     (None, "scrub", "Scrub", []),
     ("alter cluster", "users", "There are no SCRAM users", ["Create user"]),
 ]

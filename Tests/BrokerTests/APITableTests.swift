@@ -72,6 +72,7 @@ extension APITable {
         .replicaStream: .cluster(.clusterAction),
         .scrub: .cluster(.clusterAction).or(.cluster(.describe)), .readReplica: .cluster(.clusterAction),
         .setAside: .cluster(.describe), .describeTraffic: .cluster(.describe),
+        .describeClients: .cluster(.describe),
         .schemaRegistry: .topic(.describe), .readSchemas: .cluster(.clusterAction),
         .assignReplicasToDirs: .cluster(.clusterAction), .envelope: .cluster(.clusterAction),
         .getTelemetrySubscriptions: .everyone, .pushTelemetry: .everyone, .coordinate: .cluster(.describe),

@@ -50,7 +50,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
         .envelope, .reportLoad, .readReplica, .replicaStream, .readSchemas, .streamsGroupDescribe,
-        .describeTraffic,
+        .describeTraffic, .describeClients,
         // Without damage. SystemTests/test_damage.py kills a node that has given records up.
         .scrub,
         // Without set-aside records. SetAsideTests cuts the power after a discard.

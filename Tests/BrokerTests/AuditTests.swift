@@ -21,6 +21,7 @@ import Testing
         .describeProducers, .describeACLs, .describeUserScramCredentials, .describeConfigs,
         .listConfigResources, .describeLogDirs, .describeDelegationToken, .listPartitionReassignments,
         .describeClientQuotas, .describeTopicPartitions, .describeCluster, .describeQuorum, .describeTraffic,
+        .describeClients,
         // The traffic of producers and consumers.
         .produce, .joinGroup, .heartbeat, .syncGroup, .consumerGroupHeartbeat, .initProducerID,
         .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .txnOffsetCommit, .saslHandshake, .saslAuthenticate,

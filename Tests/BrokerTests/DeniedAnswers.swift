@@ -81,7 +81,7 @@ let deniedAnswers: [WireAPI: String?] = [
     .readShareGroupStateSummary: "results[partitions[errorCode=31]]",
     .registerLosses: "errorCode=31", .commitRemoteLog: "errorCode=31", .scrub: "errorCode=31",
     .setAside: "errorCode=31",
-    .describeTraffic: "errorCode=31",
+    .describeTraffic: "errorCode=31", .describeClients: "errorCode=31",
     .readReplica: "errorCode=31", .replicaStream: "errorCode=31",
     .readSchemas: "errorCode=31", .schemaRegistry: "status=403 body\(Array(registryDenial.utf8))",
     .alterPartition: "errorCode=31", .assignReplicasToDirs: "errorCode=31", .updateRaftVoter: "errorCode=31",

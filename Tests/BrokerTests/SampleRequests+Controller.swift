@@ -40,6 +40,7 @@ extension SampleRequests {
         try visitAll(visitor) { _ in SetAsideRequest() }
         try visitAll(visitor) { _ in RegisterLossesRequest(brokerID: 7, changes: [.init(topic: "t")]) }
         try visitAll(visitor) { _ in DescribeTrafficRequest() }
+        try visitAll(visitor) { _ in DescribeClientsRequest() }
         try visitAll(visitor) { _ in ReadReplicaRequest(topicID: topicID) }
         try visitAll(visitor) { _ in ReplicaStreamRequest(replicaID: 7) }
         try visitAll(visitor) { _ in Self.registration }

@@ -79,7 +79,7 @@ struct CrossImplementationTests {
             .coordinate, .balance, .reportLoad, .unregisterController, .manageMirror, .updateMirror,
             .mirrorProgress, .registerLosses, .commitRemoteLog, .scrub, .setAside, .readReplica,
             .schemaRegistry, .readSchemas,
-            .describeTraffic,
+            .describeTraffic, .describeClients,
             .replicaStream,
         ]
         for request in MessageCatalog.requests where !lacking.contains(request.apiKey) {

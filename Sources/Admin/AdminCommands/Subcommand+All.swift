@@ -18,7 +18,7 @@ extension Subcommand {
             server, TopicCommand.command, ProduceCommand.command, ConsumeCommand.command,
             SchemaCommand.command,
             ConfigCommand.command, ClusterCommand.command(format, recoverQuorum, adopt, detach),
-            BrokerCommand.command,
+            BrokerCommand.command, ClientCommand.command, TopCommand.command,
             GroupCommand.command, QueueCommand.command, QuotaCommand.command, UserCommand.command,
             TokenCommand.command, AclCommand.command, TLSCommand.command, TransactionsCommand.command,
             LogDirectoriesCommand.command, SetAsideCommand.command, BackupCommand.command,

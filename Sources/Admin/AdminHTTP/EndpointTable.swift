@@ -9,7 +9,7 @@ enum EndpointTable {
         RecordEndpoints.all,
         ReplicationEndpoints.all, RaftEndpoints.all, GroupEndpoints.all, MetricsEndpoints.all,
         SessionEndpoints.all, LeaseEndpoints.all, KeyEndpoints.all, DocumentEndpoints.all,
-        TierEndpoints.all, ScrubEndpoints.all, TrafficEndpoints.all,
+        TierEndpoints.all, ScrubEndpoints.all, TrafficEndpoints.all, ClientEndpoints.all,
         OverviewEndpoints.all, UsageEndpoints.all, SearchEndpoints.all, LagEndpoints.all,
         GroupOffsetEndpoints.all, SettingEndpoints.all, PlacementEndpoints.all, RejectionEndpoints.all,
         BalanceEndpoints.all, MirrorEndpoints.all, HistoryEndpoints.all, UserEndpoints.all,

@@ -28,7 +28,7 @@ enum SchemaTable {
         SessionEndpoints.schemas, LeaseEndpoints.schemas, KeyEndpoints.schemas, OverviewEndpoints.schemas,
         UsageEndpoints.schemas, SearchEndpoints.schemas, LagEndpoints.schemas, GroupOffsetEndpoints.schemas,
         SettingEndpoints.schemas, PlacementEndpoints.schemas, RejectionEndpoints.schemas,
-        ScrubEndpoints.schemas, TrafficEndpoints.schemas,
+        ScrubEndpoints.schemas, TrafficEndpoints.schemas, ClientEndpoints.schemas,
         BalanceEndpoints.schemas, MirrorEndpoints.schemas, HistoryEndpoints.schemas, UserEndpoints.schemas,
         AccessControlEndpoints.schemas, QuotaEndpoints.schemas, TransactionEndpoints.schemas,
         TopicGroupEndpoints.schemas, KeyedWriteEndpoints.schemas, LoginEndpoints.schemas,

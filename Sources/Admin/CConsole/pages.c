@@ -99,6 +99,9 @@ static const unsigned char scrub_js[] = {
 static const unsigned char traffic_js[] = {
 #embed "Pages/traffic.js"
 };
+static const unsigned char clients_js[] = {
+#embed "Pages/clients.js"
+};
 static const unsigned char balance_js[] = {
 #embed "Pages/balance.js"
 };
@@ -180,6 +183,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("mirrors.js", mirrors_js),
     PAGE("scrub.js", scrub_js),
     PAGE("traffic.js", traffic_js),
+    PAGE("clients.js", clients_js),
     PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),
     PAGE("acls.js", acls_js),

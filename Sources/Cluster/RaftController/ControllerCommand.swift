@@ -76,6 +76,8 @@ public struct ConfigurationRules: Sendable {
     public var firstLoss: @Sendable (SettingLayers, SettingLayers) -> (index: Int, harm: String)? = { _, _ in
         nil
     }
+    /// Takes the metadata, and those after a change of the brokers' settings. Returns nil without rules.
+    public var topicRules: @Sendable (MetadataImage, MetadataImage?) -> TopicRuleCheck? = { _, _ in nil }
 
     public init(
         problem: @escaping @Sendable (ConfigurationResource, [String: String]) -> String?,

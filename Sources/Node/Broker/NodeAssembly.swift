@@ -73,7 +73,7 @@ final class NodeAssembly: @unchecked Sendable {
     static func watches(on first: BrokerLane) -> [(any NodeWatch)?] {
         [
             NodeTLSWatch(first), LimitWatch(first), NodeComparison(first), LayoutWatch(first),
-            DeletedTopicWatch(first), LossWatch(first), StrayWatch(first),
+            DeletedTopicWatch(first), LossWatch(first), StrayWatch(first), TopicRuleWatch(first),
         ]
     }
 

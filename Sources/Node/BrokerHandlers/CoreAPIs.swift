@@ -12,4 +12,5 @@ extension APITable {
         + QuorumHandler.served + QuorumMemberHandlers.served + MembershipHandlers.served
         + ControllerRegistrationHandlers.served + EnvelopeHandler.served + DelegationTokenHandlers.served
         + CredentialHandlers.served + AccessControlHandlers.served + TrafficHandler.served
+        + ClientsHandler.served
 }

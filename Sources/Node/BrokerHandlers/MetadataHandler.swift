@@ -355,7 +355,7 @@ enum MetadataHandler {
         }
         if let response = pong {
             // A pause for a quota would look like silence.
-            return context.respond(response, pausing: 0)
+            return context.respond(response, pausing: .zero)
         }
         if let response = context.broker.hooks.history?.response(to: request, context) {
             return context.respond(response)

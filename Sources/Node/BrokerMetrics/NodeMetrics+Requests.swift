@@ -109,6 +109,17 @@ extension NodeMetrics {
                 ]
             }
         ) { $0.value }
+
+        writer.write(
+            "dmq_quota_throttled_requests_total", .counter, "requests whose client a quota has paused",
+            QuotaKind.allCases, { [("quota", $0.rawValue)] }
+        ) { counts.throttles[$0]?.count ?? 0 }
+        writer.begin(
+            MetricFamily(
+                "dmq_quota_throttle_seconds_total", .counter, "the throttle times of those requests"))
+        for kind in QuotaKind.allCases {
+            writer.sample([("quota", kind.rawValue)], Double(counts.throttles[kind]?.milliseconds ?? 0) / 1e3)
+        }
     }
 
     /// What all lanes have counted.

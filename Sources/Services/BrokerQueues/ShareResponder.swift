@@ -52,8 +52,10 @@ struct ShareResponder {
                 currentLeader: .init(leaderID: leader, leaderEpoch: epoch))
             if !outcome.regions.isEmpty {
                 (part.errorCode, part.errorMessage) = (.none, nil)
-                part.records = .external(
-                    position: regions.count, byteCount: outcome.regions.reduce(0) { $0 + $1.byteCount })
+                let byteCount = outcome.regions.reduce(0) { $0 + $1.byteCount }
+                part.records = .external(position: regions.count, byteCount: byteCount)
+                let topic = context.core.metadata.topics[id.topic]?.name ?? ""
+                context.noteFetched(byteCount: byteCount, of: topic)
                 regions.append(outcome.regions)
             }
             part.acquiredRecords = outcome.records.map {
@@ -93,10 +95,10 @@ struct ShareResponder {
             let byteCount = regions.joined().reduce(0) { $0 + $1.byteCount }
             let pause = context.broker.quotas.pause(
                 context.caller, lockedByteCount: byteCount, now: context.core.lane.now)
-            body.throttleTimeMilliseconds = Int32(clamping: pause)
-            context.connection.pauseReading(milliseconds: pause)
+            body.throttleTimeMilliseconds = Int32(clamping: pause.milliseconds)
+            context.throttle(pause)
         }
-        context.core.metrics.noteErrors(context.ticket.kind, body.errorCodes)
+        context.countErrors(body.errorCodes)
         context.broker.encoder.encode(body, for: context) { bytes, splices in
             let own = IOBuffer(byteCount: bytes.byteCount)
             own.copy(bytes, to: 0)

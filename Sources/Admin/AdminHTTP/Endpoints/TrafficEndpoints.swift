@@ -10,9 +10,7 @@ enum TrafficEndpoints {
             "GET", "/api/v1/traffic", "getTraffic",
             "The bytes of records between racks, and the settings that would reduce them.", waiting: measure,
             parameters: [
-                .query(
-                    "intervalMs", .integer(0...60_000), standard: "\(TrafficSurvey.defaultMilliseconds)",
-                    "how long to measure; 0: all since each broker's start"),
+                TrafficSurvey.intervalParameter,
                 .query(
                     "topics", .integer(0...10_000), standard: "\(TrafficSurvey.defaultTopicCount)",
                     "the most topics to list"),
@@ -67,46 +65,9 @@ enum TrafficEndpoints {
     ]
 
     @Sendable private static func measure(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
-        try call.checkMayDescribeCluster()
-        let first = try read(begin(call), call)
-        if first.milliseconds == 0 { return .done(try answer(first, call)) }
-        return .waiting(CallWait(for: nil, atMostMilliseconds: first.milliseconds)) {
-            (end: CallWait.End) throws(RequestRefusal) -> CallStep<HTTPAnswer> in
-            if end == .stopping { throw .stopping }
-            return .done(try answer(read(first, call), call))
+        try TrafficSurvey.measure(DescribeTrafficRequest(), call) { survey throws(RequestRefusal) in
+            try answer(survey, call)
         }
-    }
-
-    private static func begin(_ call: Call) throws(RequestRefusal) -> TrafficSurvey {
-        let brokers = try ClusterEndpoints.describe(call).brokers.map {
-            TrafficSurvey.Broker(id: $0.brokerID, rack: $0.rack, isFenced: $0.isFenced)
-        }
-        var survey = TrafficSurvey(brokers, milliseconds: call.integer("intervalMs"))
-        // Otherwise a broker without the API would look like a silent one.
-        let question = APIVersionsRequest(clientSoftwareName: "dmq", clientSoftwareVersion: Release.version)
-        for (id, response) in try askOthers(question, version: 3, &survey, call) {
-            let isServed = response.apiKeys.contains { $0.apiKey == WireAPI.describeTraffic.rawValue }
-            if !isServed { survey.exclude(id, .unsupported) }
-        }
-        return survey
-    }
-
-    private static func read(_ survey: TrafficSurvey, _ call: Call) throws(RequestRefusal) -> TrafficSurvey {
-        var survey = survey
-        let (request, own) = (DescribeTrafficRequest(), try call.node().nodeID)
-        if survey.countedIDs.contains(own) { survey.add(try call.ask(request, version: 0), of: own) }
-        for (id, reading) in try askOthers(request, version: 0, &survey, call) { survey.add(reading, of: id) }
-        return survey
-    }
-
-    /// Asks the other brokers that are still counted, and excludes those that do not answer.
-    private static func askOthers<Request: RequestMessage>(
-        _ request: Request, version: Int16, _ survey: inout TrafficSurvey, _ call: Call
-    ) throws(RequestRefusal) -> [(broker: Int32, response: Request.Response)] {
-        let ids = Set(survey.countedIDs).subtracting([try call.node().nodeID])
-        let answers = try call.askOthers(version: version) { ids.contains($0) ? request : nil }.answers
-        for id in ids.subtracting(answers.map(\.broker)) { survey.exclude(id, .silent) }
-        return answers
     }
 
     private static func answer(_ survey: TrafficSurvey, _ call: Call) throws(RequestRefusal) -> HTTPAnswer {

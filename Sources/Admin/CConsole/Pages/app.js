@@ -3,6 +3,7 @@
 import { aclsPage } from './acls.js';
 import * as session from './api.js';
 import { balancePage } from './balance.js';
+import { clientsPage } from './clients.js';
 import { mirrorsPage } from './mirrors.js';
 import { brokersPage, brokerPage, rejectionsPage } from './brokers.js';
 import { data, dialog, field, h, refusal, show, tablePages } from './elements.js';
@@ -30,6 +31,7 @@ const pages = [
     { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
     { path: 'brokers', name: 'Brokers', key: 'b', needs: 'Describe', run: brokersPage, one: brokerPage,
         section: 'Cluster' },
+    { path: 'clients', name: 'Clients', key: 'i', needs: 'Describe', run: clientsPage },
     { path: 'balance', name: 'Balance', key: 'l', needs: 'Describe', run: balancePage },
     { path: 'traffic', name: 'Traffic', key: 'z', needs: 'Describe', run: trafficPage },
     { path: 'scrub', name: 'Scrub', key: 's', needs: 'Describe', run: scrubPage },

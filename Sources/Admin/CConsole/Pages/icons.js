@@ -23,6 +23,7 @@ const strokes = {
     scrub: 'M14 8.5a5.5 5.5 0 1 1-11 0 5.5 5.5 0 0 1 11 0zM12.5 12.5L17 17M6 8.5l2 2 3-3.5',
     balance: 'M10 3v14M6.5 17h7M5 5.5h10M5 5.5L2.5 12h5zM15 5.5L12.5 12h5z',
     traffic: 'M2.5 4h4v12h-4zM13.5 4h4v12h-4zM6.5 8h7M6.5 12h7',
+    clients: 'M7.5 2.5v4M12.5 2.5v4M5 6.5h10V9A5 5 0 0 1 5 9zM10 14v3.5',
     rejections: `${ring}M4.7 4.7l10.6 10.6`,
     users: `${circle(10, 6.5, 3.2)}M3.5 17c1-6 12-6 13 0`,
     acls: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 0 1 6 0v3M10 12v2',

@@ -180,6 +180,7 @@ private enum ConfigurationPlan {
         var records: [MetadataRecord] = []
         var outcomes: [ConfigurationOutcome] = []
         var protection = ProtectionCheck(image, context.policy.rules)
+        var topicRules = context.policy.topicRules(image)
         for (resource, changes) in plans {
             guard let count = counts.removeValue(forKey: resource) else { continue }
             do throws(CommandRefusal) {
@@ -198,7 +199,17 @@ private enum ConfigurationPlan {
                 var new = difference(resource, current, settings)
                 new += try TieringRules.records(changing: resource, to: settings, image)
                 try context.checkCount(records.count + new.count)
+                var nextRules = topicRules
+                if resource.type == .topic, let topic = image.topics[resource.name] {
+                    try topicRules?.check(TopicShape(topic, image)) { $0.settings = settings }
+                } else if resource.type == .broker, topicRules != nil {
+                    let before = image.applying(records)
+                    let after = before.applying(new)
+                    try context.policy.rules.topicRules(before, after)?.checkDefaults(of: before)
+                    nextRules = context.policy.topicRules(after)
+                }
                 try protection.accept(settings, of: resource)
+                topicRules = nextRules
                 records += new
                 outcomes.append(ConfigurationOutcome(resource: resource, refusal: nil))
             } catch {

@@ -48,11 +48,13 @@ public struct AlterPartitionReassignments: ControllerCommand {
         var outcomes: [PartitionOutcome] = []
         var limit = PartitionLimit(image, fallback: context.policy.partitionLimit)
         var named: Set<TopicPartition> = []
+        let topicRules = context.policy.topicRules(image)
         for target in targets {
             do throws(CommandRefusal) {
                 guard named.insert(target.partition).inserted else {
                     throw CommandRefusal(.invalidRequest, "\(target.partition) is named more than once")
                 }
+                if let topicRules { try Self.check(target, topicRules, image) }
                 if let record = try record(
                     target, image, context.policy, rules[target.partition.topic], &limit)
                 {
@@ -117,6 +119,20 @@ public struct AlterPartitionReassignments: ControllerCommand {
             ?? PartitionChangeRecord(partitionID: target.partition.partition, topicID: topicID)
         placement.write(to: &record)
         return record
+    }
+
+    /// A cancellation only restores what the partition had.
+    private static func check(_ target: Target, _ rules: TopicRuleCheck, _ image: MetadataImage)
+        throws(CommandRefusal)
+    {
+        let (id, partition) = try image.find(target.partition)
+        var count: Int { Reassignment.replicasBefore(partition).count }
+        guard let wanted = target.replicas, wanted.count != count, let topic = image.topics[id] else {
+            return
+        }
+        var shape = TopicShape(topic, image)
+        shape.replicaCount = count
+        try rules.check(shape) { $0.replicaCount = wanted.count }
     }
 
     private static func checkShrinking(

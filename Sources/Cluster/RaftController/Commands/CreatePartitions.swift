@@ -55,6 +55,7 @@ public struct CreatePartitions: MutatingCommand {
         var records: [MetadataRecord] = []
         var outcomes: [TopicOutcome] = []
         var allowance = validateOnly ? nil : allowance
+        let rules = context.policy.topicRules(image)
         for topic in topics {
             guard let count = counts.removeValue(forKey: topic.name) else { continue }
             let before = (placer, limit)
@@ -64,6 +65,9 @@ public struct CreatePartitions: MutatingCommand {
                         .invalidRequest, "topic \(TopicName.quoted(topic.name)) is named \(count) times")
                 }
                 let new = try self.records(topic, image, &placer, &limit, context, before: records.count)
+                if let rules, let present = image.topics[topic.name] {
+                    try rules.check(TopicShape(present, image)) { $0.partitionCount += new.count }
+                }
                 try allowance?.chargePartitions(new.count)
                 records += new
                 outcomes.append(TopicOutcome(name: topic.name, refusal: nil, addedCount: new.count))

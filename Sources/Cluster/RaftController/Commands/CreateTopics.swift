@@ -82,7 +82,9 @@ public struct CreateTopics: MutatingCommand {
         let limit = PartitionLimit(image, fallback: context.policy.partitionLimit)
         var placer = ReplicaPlacer(
             image.openBrokers, holding: image.topics, within: limit, &context.generator)
-        var state = Draft(image: image, limit: limit, allowance: validateOnly ? nil : allowance)
+        var state = Draft(
+            image: image, rules: context.policy.topicRules(image), limit: limit,
+            allowance: validateOnly ? nil : allowance)
         var outcomes: [TopicOutcome] = []
         var marks = retryToken.map { SeededGenerator(seed: $0) }
         for topic in topics {
@@ -122,6 +124,7 @@ public struct CreateTopics: MutatingCommand {
     /// The records, names and replicas of the topics that this command has accepted so far.
     private struct Draft {
         let image: MetadataImage
+        let rules: TopicRuleCheck?
         var limit: PartitionLimit
         var allowance: MutationAllowance?
         var records: [MetadataRecord] = []
@@ -152,6 +155,10 @@ public struct CreateTopics: MutatingCommand {
             try TieringRules.checkUnused(folder, draft.image)
         }
         let assignments = try assignments(topic, LeaderRack(settings), draft.image, &placer, context)
+        try draft.rules?.check(
+            new: TopicShape(
+                name: topic.name, partitionCount: assignments.count,
+                replicaCount: assignments.first?.count ?? 0, settings: settings))
         let id = context.newTopicID(draft.image.topics, mark: mark)
         var records: [MetadataRecord] = [.topic(TopicRecord(name: topic.name, topicID: id))]
         for (key, value) in settings.sorted(by: { $0.key < $1.key }) {

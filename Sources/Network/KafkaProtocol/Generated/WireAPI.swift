@@ -99,6 +99,7 @@ public enum WireAPI: Int16, Hashable, Sendable, CaseIterable {
     case reportLoad = 202
     case replicaStream = 203
     case describeTraffic = 204
+    case describeClients = 205
     case commitRemoteLog = 230
     case manageMirror = 240
     case updateMirror = 241
@@ -321,7 +322,7 @@ extension WireAPI {
         "ReportLoad",  // 202 ReportLoad
         "ReplicaStream",  // 203 ReplicaStream
         "DescribeTraffic",  // 204 DescribeTraffic
-        "",  // 205
+        "DescribeClients",  // 205 DescribeClients
         "",  // 206
         "",  // 207
         "",  // 208
@@ -582,7 +583,7 @@ extension WireAPI {
         0...0,  // 202 ReportLoad
         0...0,  // 203 ReplicaStream
         0...0,  // 204 DescribeTraffic
-        0...0,  // 205
+        0...0,  // 205 DescribeClients
         0...0,  // 206
         0...0,  // 207
         0...0,  // 208
@@ -843,7 +844,7 @@ extension WireAPI {
         0,  // 202 ReportLoad
         0,  // 203 ReplicaStream
         0,  // 204 DescribeTraffic
-        Int16.max,  // 205
+        0,  // 205 DescribeClients
         Int16.max,  // 206
         Int16.max,  // 207
         Int16.max,  // 208

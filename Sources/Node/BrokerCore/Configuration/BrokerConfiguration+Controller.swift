@@ -101,6 +101,10 @@ extension BrokerConfiguration {
                         _ = try TopicSettingValues.check(
                             values.map { (key: $0.key, value: $0.value) }, broker: settings)
                     case .broker:
+                        let rules = BrokerSettings.topicRules.name
+                        if !resource.name.isEmpty, values[rules] != nil {
+                            return "\(rules) cannot be set for one broker; set it for all brokers"
+                        }
                         _ = try settings.check(
                             stored: values.map { (key: $0.key, value: $0.value) },
                             for: resource.name.isEmpty ? .allBrokers : .thisBroker)
@@ -130,6 +134,7 @@ extension BrokerConfiguration {
             for case (let index, let harm?) in losses.enumerated() { return (index, harm) }
             return nil
         }
+        rules.topicRules = { TopicJudge.check($0, $1, own: settings) }
         return rules
     }
 

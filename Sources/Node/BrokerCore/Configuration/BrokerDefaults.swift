@@ -80,6 +80,17 @@ package struct BrokerDefaults {
         return result
     }
 
+    /// Replaces the defaults for removing records with those that the brokers agree on. A separate controller
+    /// often lacks them.
+    func keepingMost(in settings: SettingValues) -> SettingValues {
+        var result = settings
+        for setting in ComparedSetting.all where !layers.isEmpty {
+            let values = layers.sorted { $0.key < $1.key }.compactMap { setting.value(in: $0.value) }
+            result.valuesOfPeers[setting.effectiveName] = setting.keepingMost(of: values)
+        }
+        return result
+    }
+
     /// The topic's own grace period, or the longest default. A separate controller often lacks the setting.
     static func graceMilliseconds(of topic: String, _ image: MetadataImage, own: SettingValues) -> Int64 {
         let setting = TopicSettings.deleteGraceMilliseconds

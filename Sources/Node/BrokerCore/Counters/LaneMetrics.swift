@@ -36,6 +36,8 @@ package final class LaneMetrics {
         /// Bytes of batches as producers have sent them; by codec.
         package var batches = HistogramTable(rowCount: CompressionCodec.allCases.count, bounds: batchBounds)
         package var errors: [RequestError: Int] = [:]
+        /// The requests whose clients were told to pause, and the sum of those times.
+        package var throttles: [QuotaKind: (count: Int, milliseconds: Int64)] = [:]
         package var rebalanceCount = 0
         /// Bytes of records that followers have fetched here, and that this broker has fetched as a follower.
         package var replicatedByteCount = (sent: 0, received: 0)
@@ -65,6 +67,7 @@ package final class LaneMetrics {
             waits.merge(other.waits)
             batches.merge(other.batches)
             errors.merge(other.errors, uniquingKeysWith: +)
+            throttles.merge(other.throttles) { ($0.count + $1.count, $0.milliseconds &+ $1.milliseconds) }
             rebalanceCount += other.rebalanceCount
             replicatedByteCount.sent &+= other.replicatedByteCount.sent
             replicatedByteCount.received &+= other.replicatedByteCount.received
@@ -176,6 +179,11 @@ package final class LaneMetrics {
     /// A request has waited for something from `start` to `end`, which may be times of different lanes.
     func noteWait(_ stage: WaitStage, from start: UInt64, to end: UInt64) {
         counts.waits.record(Int(end - min(start, end)), row: stage.rawValue)
+    }
+
+    func noteThrottle(_ pause: QuotaPause) {
+        let before = counts.throttles[pause.kind] ?? (0, 0)
+        counts.throttles[pause.kind] = (before.count + 1, before.milliseconds &+ pause.milliseconds)
     }
 
     /// Counts the errors in a response.

@@ -33,7 +33,7 @@ package final class FeedService: LaneService {
         let owner = lanes[Int(request.lane) % lanes.count]
         // A connection for one stream goes to that stream's lane. Shared ones stay spread over all lanes.
         if known == nil, request.streamID == ReplicaStreamRequest.soleStreamID,
-            context.ticket.moveConnection(to: owner.core.lane, redelivering: frame)
+            context.moveConnection(to: owner.core.lane, redelivering: frame)
         {
             return
         }

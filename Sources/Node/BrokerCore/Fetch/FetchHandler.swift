@@ -58,7 +58,7 @@ enum FetchHandler {
             (context.connection.context as? ConnectionState)?.replicaFeed == nil,
             let lane = onlyLane(of: request, context.broker.placement)
         else { return false }
-        return context.ticket.moveConnection(
+        return context.moveConnection(
             to: context.broker.siblings.all[lane].core.lane, redelivering: frame)
     }
 

@@ -24,7 +24,9 @@ final class FetchResponder {
             let pause = context.broker.quotas.pause(
                 context.caller, fetchedByteCount: items.reduce(0) { $0 + $1.answer.byteCount },
                 now: core.lane.now)
-            if pause > 0 { return respondWithNothing(to: context, options, session, pausing: pause) }
+            if pause.milliseconds > 0 {
+                return respondWithNothing(to: context, options, session, pausing: pause)
+            }
         }
         if options.consumer != nil { watchRedirects(items, context) }
         // Taken out, because a response may cause further ones.
@@ -45,6 +47,9 @@ final class FetchResponder {
                 told.token = regions.count
                 told.byteCount = slice.byteCount
                 count(slice, of: item, core.metrics, options)
+                if !isFollower {
+                    context.noteFetched(byteCount: slice.byteCount, of: item.topicPartition.topic)
+                }
                 regions.append(FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
             }
             if error != .none, let leader = hints.leader(of: item.topicPartition, after: error) {
@@ -77,13 +82,13 @@ final class FetchResponder {
     /// session that has just begun ends, as the client has not heard of it; an older one stays as it was.
     private func respondWithNothing(
         to context: RequestContext, _ options: FetchOptions, _ session: FetchSession?,
-        pausing milliseconds: Int64
+        pausing pause: QuotaPause
     ) {
         if let session, !options.isIncremental {
             context.broker.service(FetchService.self).sessions.remove(session.id)
         }
         let id = options.isIncremental ? session?.id ?? 0 : 0
-        context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
+        context.respond(FetchResponse(sessionID: id), pausing: pause)
     }
 
     /// Notes the lowest of the redirected partitions: clients change their order with each request.
@@ -116,7 +121,7 @@ final class FetchResponder {
 
     private func noteError(of item: FetchItem, _ context: RequestContext, isFollower: Bool) {
         let (partition, error) = (item.topicPartition, item.answer.error)
-        context.core.metrics.noteErrors(context.ticket.kind, [error])
+        context.countErrors([error])
         context.span?.noteErrors([error])
         if context.isLeaderProbe(error) { return }
         context.logRefusal(

@@ -43,6 +43,7 @@ package final class BrokerLane: @unchecked Sendable {
     let memory: RequestMemory
     package let encoder: ResponseEncoder
     package let quotas: LaneQuotas
+    package let clients: LaneClients
     /// Bounds the log lines about refused requests.
     package let refusals: BoundedLog
     /// The same for requests of other nodes, which would displace those of clients after each failover.
@@ -114,6 +115,7 @@ package final class BrokerLane: @unchecked Sendable {
         nodeRefusals = BoundedLog(core.logger)
         storage = StorageTurns(core.lane, logLane)
         quotas = LaneQuotas(meters: shared.quotaMeters, timeSource: core.lane.timeSource)
+        clients = LaneClients(laneCount: siblings.transportLanes.count)
         mover = ReplicaMover(core, copier: shared.copier)
         producerIDs = ProducerIDs(core, controller)
         messenger = ReplicaMessenger(core, controller)
@@ -164,7 +166,7 @@ package final class BrokerLane: @unchecked Sendable {
 
     func makePermanent() {
         Permanent.make(self, controller, memory, memory.names, encoder, quotas, handover, storage)
-        Permanent.make(messenger, messenger.streams, core, core.metrics, core.racks, core.coldReads)
+        Permanent.make(messenger, messenger.streams, core, core.metrics, core.racks, core.coldReads, clients)
         core.replicas.makePermanent()
         for service in services {
             Permanent.make(service)

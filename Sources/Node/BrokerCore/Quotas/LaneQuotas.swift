@@ -95,42 +95,40 @@ package final class LaneQuotas {
 
     // MARK: Pauses
 
-    /// How long the caller is to be paused with its response, in milliseconds.
+    /// How long the caller is to be paused with its response.
     /// - Parameter producedByteCount: of a produce request, which are counted.
-    func pause(_ caller: Caller, producedByteCount: Int? = nil, now: UInt64) -> Int64 {
+    func pause(_ caller: Caller, producedByteCount: Int? = nil, now: UInt64) -> QuotaPause {
         let client = quotas(of: caller, now: now)
-        var nanoseconds = requestExcess(client, now: now)
-        if let producedByteCount, let produce = client.produce {
-            produce.meter.record(UInt64(max(producedByteCount, 0)), now: now)
-            nanoseconds = max(nanoseconds, produce.meter.excess(over: produce.perSecond, now: now))
-        }
-        return nanoseconds.millisecondsRoundedUp
+        let pause = requestPause(client, now: now)
+        guard let producedByteCount, let produce = client.produce else { return pause }
+        produce.meter.record(UInt64(max(producedByteCount, 0)), now: now)
+        let excess = produce.meter.excess(over: produce.perSecond, now: now)
+        return pause.or(QuotaPause(excess.millisecondsRoundedUp, .produce))
     }
 
     /// The same for a fetch that has found records. If the caller is to be paused they are neither sent nor
     /// counted.
-    func pause(_ caller: Caller, fetchedByteCount: Int, now: UInt64) -> Int64 {
+    func pause(_ caller: Caller, fetchedByteCount: Int, now: UInt64) -> QuotaPause {
         let client = quotas(of: caller, now: now)
-        var nanoseconds = requestExcess(client, now: now)
+        var pause = requestPause(client, now: now)
         if let fetch = client.fetch {
             let byteCount = UInt64(max(fetchedByteCount, 0))
             // A batch that is larger than the quota allows is sent when nothing else was sent for a while.
             if fetch.meter.total(now: now) > 0 {
-                nanoseconds = max(
-                    nanoseconds,
-                    fetch.meter.excess(over: fetch.perSecond, adding: byteCount, now: now))
+                let excess = fetch.meter.excess(over: fetch.perSecond, adding: byteCount, now: now)
+                pause = pause.or(QuotaPause(excess.millisecondsRoundedUp, .fetch))
             }
-            if nanoseconds == 0 { fetch.meter.record(byteCount, now: now) }
+            if pause.milliseconds == 0 { fetch.meter.record(byteCount, now: now) }
         }
-        return nanoseconds.millisecondsRoundedUp
+        return pause
     }
 
     /// The same for records of a share group. They are locked already, so they are sent before the pause.
-    package func pause(_ caller: Caller, lockedByteCount: Int, now: UInt64) -> Int64 {
+    package func pause(_ caller: Caller, lockedByteCount: Int, now: UInt64) -> QuotaPause {
         let client = quotas(of: caller, now: now)
         client.fetch?.meter.record(UInt64(lockedByteCount), now: now)
         let excess = client.fetch.map { $0.meter.excess(over: $0.perSecond, now: now) } ?? 0
-        return max(excess, requestExcess(client, now: now)).millisecondsRoundedUp
+        return requestPause(client, now: now).or(QuotaPause(excess.millisecondsRoundedUp, .fetch))
     }
 
     /// The most bytes that one fetch may return without a pause; nil without a quota.
@@ -140,9 +138,10 @@ package final class LaneQuotas {
     }
 
     /// A pause for the time of requests is at most one window, as in Kafka.
-    private func requestExcess(_ client: ClientQuotas, now: UInt64) -> UInt64 {
-        guard let request = client.request else { return 0 }
+    private func requestPause(_ client: ClientQuotas, now: UInt64) -> QuotaPause {
+        guard let request = client.request else { return .zero }
         let longest = UInt64.nanoseconds(seconds: meters.windowSeconds)
-        return min(request.meter.excess(over: request.perSecond, now: now), longest)
+        let excess = min(request.meter.excess(over: request.perSecond, now: now), longest)
+        return QuotaPause(excess.millisecondsRoundedUp, .request)
     }
 }

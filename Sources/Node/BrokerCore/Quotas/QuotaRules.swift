@@ -1,7 +1,7 @@
 internal import ClusterMetadata
 
 /// What a client is limited in.
-enum QuotaKind: String, Sendable, CaseIterable {
+package enum QuotaKind: String, Sendable, CaseIterable {
     /// Bytes of produce requests a second.
     case produce = "producer_byte_rate"
     /// Bytes of fetched records a second.

@@ -35,6 +35,12 @@ package enum APIVersionsHandler {
                 state.rack.announced = rack
             }
         }
+        // Otherwise each client that logs in would also be listed as the anonymous user.
+        if let state = context.connection.context as? ConnectionState, !state.isNamed,
+            state.authentication.map({ $0.phase == .authenticated }) ?? true
+        {
+            context.nameClient(state)
+        }
         let isKnown = context.broker.hasBegun
         // Version 3 has no way to say that a feature may be off (KAFKA-17011).
         let supported = ClusterFeature.allCases.filter { context.version >= 4 || $0.levels.lowerBound > 0 }
@@ -96,8 +102,7 @@ package enum APIVersionsHandler {
         header.apiVersion = 0
         let plain = RequestContext(
             broker: context.broker, listener: context.listener, caller: context.caller, header: header,
-            ticket: context.ticket,
-            byteCount: context.byteCount)
+            ticket: context.ticket, byteCount: context.byteCount, client: context.clientNumber)
         let versions = context.broker.siblings.apis.listedVersions
         plain.respond(
             APIVersionsResponse(

@@ -43,7 +43,7 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
     func connectionOpened(_ connection: Connection) {
         connection.context = ConnectionState(
             connection, openedAt: core.lane.timeSource.monotonicNanoseconds(),
-            isWatched: advertised != nil && !connection.isWithinProcess,
+            isWatched: advertised != nil && !connection.isWithinProcess, clientNumber: broker.clients.open(),
             principals: principals(of: connection), authentication(of: connection))
         if core.configuration.security.listeners[listener] != nil, !connection.isWithinProcess {
             connection.awaitLogin(milliseconds: core.settings[BrokerSettings.loginMilliseconds])
@@ -92,15 +92,14 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
-        (connection.context as? ConnectionState)?.replicaFeed?.connectionEnded()
-        if let node = (connection.context as? ConnectionState)?.node {
-            broker.siblings.nodeConnections.remove(node)
-        }
+        guard let state = connection.context as? ConnectionState else { return }
+        if !state.isNamed { state.name(isNode: state.caller.nodeID != nil, in: broker.clients) }
+        broker.clients.close(state.clientNumber)
+        state.replicaFeed?.connectionEnded()
+        if let node = state.node { broker.siblings.nodeConnections.remove(node) }
         broker.serviceIfRunning(FetchService.self)?.remembered.connectionClosed(connection)
-        if let number = (connection.context as? ConnectionState)?.shareNumber {
-            broker.hooks.queues?.connectionClosed(number)
-        }
-        guard let brokerID = (connection.context as? ConnectionState)?.heartbeatBrokerID else { return }
+        if let number = state.shareNumber { broker.hooks.queues?.connectionClosed(number) }
+        guard let brokerID = state.heartbeatBrokerID else { return }
         broker.controller.perform { $0?.fencing.probe(brokerID) }
     }
 
@@ -127,7 +126,10 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
         guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
         let context = RequestContext.make(
             broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
-            byteCount: frame.byteCount, span: tracer?.beginSpan(for: caller))
+            byteCount: frame.byteCount, client: state.clientNumber, span: tracer?.beginSpan(for: caller))
+        // ApiVersions brings the library's name, and may come before the login.
+        if !state.isNamed, api.key != .apiVersions { context.nameClient(state) }
+        broker.clients.noteRequest(api.key, byteCount: frame.byteCount, context.clientNumber)
         if caller.nodeID != nil, ticket.connection.peerKind == .client, context.isFromNode {
             ticket.connection.noteNode()
         }

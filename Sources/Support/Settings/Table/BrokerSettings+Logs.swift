@@ -36,6 +36,11 @@ extension BrokerSettings {
     public static let maximumBrokerPartitions = BrokerSetting<Int>(
         "dmq.broker.partitions.max", default: 100_000, .atLeast(1), .none, .clusterWide,
         meaning: "the most partition replicas that the controller places on one broker")
+    public static let topicRules = BrokerSetting<TopicRules>(
+        "dmq.topic.rules", default: TopicRules(), .any, .none, .clusterWide,
+        meaning: "limits for new and changed topics, as in"
+            + " `orders.*:replicas=3..,*:partitions=..100,*:retention.ms=1h..30d`; the longest prefix applies"
+    )
 
     static let topics = SettingFamily(
         title: "Topics and their clients", introduction: "",
@@ -43,7 +48,7 @@ extension BrokerSettings {
             partitionCount.descriptor, replicationFactor.descriptor, autoCreateTopics.descriptor,
             deleteTopics.descriptor, fetchMaximumBytes.descriptor, fetchSessionSlots.descriptor,
             maximumPartitionsPerRequest.descriptor, producerIDExpirationMilliseconds.descriptor,
-            maximumPartitionProducers.descriptor, maximumBrokerPartitions.descriptor,
+            maximumPartitionProducers.descriptor, maximumBrokerPartitions.descriptor, topicRules.descriptor,
         ])
 
     public static let retentionCheckMilliseconds = BrokerSetting<Int64>(

@@ -99,11 +99,10 @@ public struct UnservedKey: Sendable {
                 + "ssl.truststore.location"),
         guarding(
             "create.topic.policy.class.name",
-            "only access control lists limit new topics; remove the key, and use dmq acl add"),
+            "would not check new topics with this one; remove the key, and use dmq.topic.rules"),
         guarding(
             "alter.config.policy.class.name",
-            "only access control lists limit changes of settings; remove the key, and use dmq acl "
-                + "add"),
+            "would not check changes of settings with this one; remove the key, and use dmq.topic.rules"),
     ]
 
     /// - Parameter classes: the accepted class names, relative to org.apache.kafka.common.security.

@@ -21,7 +21,11 @@ package final class ConnectionState {
     /// Brokers that its Metadata responses leave out for a moment, see `GroupListers`.
     package var unlistedBrokers: [Int32] = []
     /// The client library, as ApiVersions names it.
-    package var software: (name: String, version: String)?
+    package var software: (name: String, version: String)? { didSet { isNamed = false } }
+    /// Where the lane counts what the connection sends and receives.
+    private(set) var clientNumber: ClientNumber
+    /// Whether that number is the one of its present client ID, user and library.
+    private(set) var isNamed = false
     /// What the telemetry service knows about the client.
     package var clientInstance: AnyObject?
     var rack = ClientRack()
@@ -39,7 +43,7 @@ package final class ConnectionState {
 
     /// - Parameter principals: of the client's certificate; a login with SASL replaces them.
     init(
-        _ connection: Connection, openedAt time: UInt64, isWatched: Bool,
+        _ connection: Connection, openedAt time: UInt64, isWatched: Bool, clientNumber: ClientNumber,
         principals: (current: Principal, former: Principal?) = (.anonymous, nil),
         _ authentication: ConnectionAuthentication? = nil
     ) {
@@ -49,6 +53,7 @@ package final class ConnectionState {
             principal: principals.current, formerPrincipal: principals.former, host: connection.peer.host,
             clientID: "", connectionTime: time)
         self.isWatched = isWatched
+        self.clientNumber = clientNumber
         if let authentication { connection.limitFrames(byteCount: authentication.requestByteCount) }
     }
 
@@ -62,12 +67,19 @@ package final class ConnectionState {
             principal: principal, formerPrincipal: authentication.formerPrincipal, host: caller.host,
             clientID: caller.clientID, usesDelegationToken: authentication.usesDelegationToken,
             connectionTime: caller.connectionTime)
+        isNamed = false
+    }
+
+    /// Counts the connection under its present name from now on. Other nodes are no clients.
+    func name(isNode: Bool, in clients: LaneClients) {
+        clientNumber = clients.rename(clientNumber, to: isNode ? nil : ClientName(caller, software: software))
+        isNamed = true
     }
 
     /// The sender of a request on this connection.
     func caller(of header: RequestHeader) -> Caller {
         let clientID = header.clientID ?? ""
-        if clientID != caller.clientID { caller = caller.with(clientID: clientID) }
+        if clientID != caller.clientID { (caller, isNamed) = (caller.with(clientID: clientID), false) }
         return caller
     }
 }

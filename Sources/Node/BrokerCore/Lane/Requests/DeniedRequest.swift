@@ -36,6 +36,7 @@ extension BalanceResponse: ExplainedResponse {}
 extension CoordinateResponse: ExplainedResponse {}
 extension DescribeACLsResponse: ExplainedResponse {}
 extension DescribeClientQuotasResponse: ExplainedResponse {}
+extension DescribeClientsResponse: ExplainedResponse {}
 extension DescribeClusterResponse: ExplainedResponse {}
 extension DescribeQuorumResponse: ExplainedResponse {}
 extension DescribeUserScramCredentialsResponse: ExplainedResponse {}

@@ -8,7 +8,8 @@ package import Transport
 /// A request on its way to its answer: the caller, the header, and the ticket for the response. It does not
 /// hold the bytes of the request, so it may wait for long. A class, because it goes from hand to hand.
 package final class RequestContext: @unchecked Sendable {
-    // @unchecked: changed by `make` and `setRetryToken` only, before other threads refer to it.
+    // @unchecked: changed by `make` and `setRetryToken` only, before other threads refer to it. Only the
+    // connection's lane uses `clientNumber`.
 
     /// About the memory that one takes.
     private static let memoryByteCount = 256
@@ -24,8 +25,10 @@ package final class RequestContext: @unchecked Sendable {
     package private(set) var byteCount: Int
     /// When the turn began in which the request came, on the lane's clock.
     package private(set) var arrival: UInt64
+    /// Where the request and its response are counted.
+    var clientNumber: ClientNumber
     /// How long the client is paused for this produce request, which was counted on arrival.
-    private let producePause: Int64
+    private let producePause: QuotaPause
     /// The header of the Envelope in which another node has forwarded the request.
     private let envelope: RequestHeader?
     /// Nil unless the request is traced.
@@ -33,8 +36,8 @@ package final class RequestContext: @unchecked Sendable {
 
     init(
         broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
-        byteCount: Int, arrival: UInt64? = nil, producePause: Int64 = 0, envelope: RequestHeader? = nil,
-        span: (any TracedRequest)? = nil
+        byteCount: Int, client: ClientNumber = .unlisted, arrival: UInt64? = nil,
+        producePause: QuotaPause = .zero, envelope: RequestHeader? = nil, span: (any TracedRequest)? = nil
     ) {
         self.arrival = arrival ?? broker.core.lane.now
         self.broker = broker
@@ -43,6 +46,7 @@ package final class RequestContext: @unchecked Sendable {
         self.header = header
         self.ticket = ticket.counted(as: header)
         self.byteCount = byteCount
+        clientNumber = client
         self.producePause = producePause
         self.envelope = envelope
         self.span = span
@@ -52,19 +56,20 @@ package final class RequestContext: @unchecked Sendable {
     @inline(__always)
     static func make(
         broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
-        byteCount: Int, span: (any TracedRequest)?
+        byteCount: Int, client: ClientNumber, span: (any TracedRequest)?
     ) -> RequestContext {
         guard span == nil, var context = broker.memory.contexts.popLast(), isKnownUniquelyReferenced(&context)
         else {
             return RequestContext(
                 broker: broker, listener: listener, caller: caller, header: header, ticket: ticket,
-                byteCount: byteCount, span: span)
+                byteCount: byteCount, client: client, span: span)
         }
         context.listener = listener
         context.caller = caller
         context.header = header
         context.ticket = ticket.counted(as: header)
         context.byteCount = byteCount
+        context.clientNumber = client
         context.arrival = broker.core.lane.now
         return context
     }
@@ -74,7 +79,7 @@ package final class RequestContext: @unchecked Sendable {
 
     /// Leaves the memory to a later request. The ticket is completed, or its connection is closed.
     func retire() {
-        guard span == nil, producePause == 0, envelope == nil else { return }
+        guard span == nil, producePause.milliseconds == 0, envelope == nil else { return }
         broker.memory.contexts.keep(self, byteCount: Self.memoryByteCount)
     }
 
@@ -110,24 +115,23 @@ package final class RequestContext: @unchecked Sendable {
         noteErrors(body)
         if broker.quotas.isActive {
             let pause = pauseForQuota()
-            if pause > 0 { return respond(body, pausing: pause) }
+            if pause.milliseconds > 0 { return respond(body, pausing: pause) }
         }
         send(body)
     }
 
-    /// As `respond`, for a request with a quota of its own that may pause the client too.
+    /// As `respond`, for a request that the quota for new and deleted partitions may pause too.
     package func respond(_ body: some ResponseMessage, pausingAtLeast milliseconds: Int64) {
         noteErrors(body)
-        let pause = max(milliseconds, broker.quotas.isActive ? pauseForQuota() : 0)
-        pause > 0 ? respond(body, pausing: pause) : send(body)
+        let pause = QuotaPause(milliseconds, .mutation).or(broker.quotas.isActive ? pauseForQuota() : .zero)
+        pause.milliseconds > 0 ? respond(body, pausing: pause) : send(body)
     }
 
     /// Answers, and reads nothing more from the connection for so long.
-    package func respond(_ body: some ResponseMessage, pausing milliseconds: Int64) {
-        // The connection of another node carries the requests of all its clients.
-        if envelope == nil { connection.pauseReading(milliseconds: milliseconds) }
+    package func respond(_ body: some ResponseMessage, pausing pause: QuotaPause) {
+        throttle(pause, isCounted: producePause.milliseconds == 0)
         guard var told = body as? any ThrottledResponse else { return send(body) }
-        told.throttleTimeMilliseconds = Int32(clamping: milliseconds)
+        told.throttleTimeMilliseconds = Int32(clamping: pause.milliseconds)
         send(told)
     }
 
@@ -139,25 +143,26 @@ package final class RequestContext: @unchecked Sendable {
         itemCount: Int, on worker: BlockingResource = .listings, _ build: @escaping @Sendable () -> Body
     ) {
         guard itemCount > SlicedWork.sliceBudget, envelope == nil else { return respond(build()) }
-        let pause = broker.quotas.isActive ? pauseForQuota() : 0
-        let job = ResponseJob(header, pauseMilliseconds: pause, core.lane.timeSource)
+        let pause = broker.quotas.isActive ? pauseForQuota() : .zero
+        let job = ResponseJob(header, pauseMilliseconds: pause.milliseconds, core.lane.timeSource)
         ticket.hold(job, byteCount: itemCount * ResponseJob.itemByteCount)
         broker.awaitWorker(worker, { job.run(build) }) { [self] outcome in
             guard let outcome else { return }
             broker.quotas.count(nanoseconds: outcome.nanoseconds, for: caller, now: core.lane.now)
             if let error = outcome.failure { return broker.encoder.fail(self, error) }
             noteErrors(outcome.errorCodes)
-            if pause > 0 { connection.pauseReading(milliseconds: pause) }
+            throttle(pause)
             let writer = outcome.writer
             let bytes = writer.span
             ticket.complete(copying: bytes.extracting(MessageWriter.lengthPrefixByteCount..<bytes.byteCount))
+            noteSent(byteCount: bytes.byteCount)
             noteResponse()
         }
     }
 
     /// As `respond`, for a request without a response.
     func completeWithoutResponse() {
-        if broker.quotas.isActive { connection.pauseReading(milliseconds: pauseForQuota()) }
+        if broker.quotas.isActive { throttle(pauseForQuota(), isCounted: producePause.milliseconds == 0) }
         ticket.completeWithoutResponse()
         noteResponse()
     }
@@ -176,7 +181,7 @@ package final class RequestContext: @unchecked Sendable {
     }
 
     private func noteErrors(_ codes: [ErrorCode]) {
-        core.metrics.noteErrors(UInt8(truncatingIfNeeded: header.rawAPIKey), codes)
+        countErrors(codes)
         span?.noteErrors(codes)
         if codes.first == .groupMaxSizeReached {
             core.limitRefusals.fullGroup = (header.apiKey, core.lane.now)
@@ -187,16 +192,17 @@ package final class RequestContext: @unchecked Sendable {
     /// - Returns: the context to go on with.
     func countingProduced() -> RequestContext {
         let pause = broker.quotas.pause(caller, producedByteCount: byteCount, now: core.lane.now)
-        connection.pauseReading(milliseconds: pause)
+        throttle(pause)
         return RequestContext(
             broker: broker, listener: listener, caller: caller, header: header, ticket: ticket,
-            byteCount: byteCount, arrival: arrival, producePause: pause, envelope: envelope, span: span)
+            byteCount: byteCount, client: clientNumber, arrival: arrival, producePause: pause,
+            envelope: envelope, span: span)
     }
 
-    private func pauseForQuota() -> Int64 {
+    private func pauseForQuota() -> QuotaPause {
         let pause = broker.quotas.pause(caller, now: core.lane.now)
         // Pausing another node would hold up elections, heartbeats or replication for all clients.
-        return pause > producePause && !isFromNode ? pause : producePause
+        return pause.milliseconds > producePause.milliseconds && !isFromNode ? pause : producePause
     }
 
     private func send(_ body: some ResponseMessage) {

@@ -34,6 +34,7 @@ package final class ResponseEncoder {
         do throws(ProtocolError) {
             try own.writeResponse(
                 body, version: context.version, correlationID: context.header.correlationID)
+            context.noteSent(byteCount: own.totalByteCount)
             let bytes = own.span
             send(bytes.extracting(MessageWriter.lengthPrefixByteCount..<bytes.byteCount), own.splices)
         } catch {

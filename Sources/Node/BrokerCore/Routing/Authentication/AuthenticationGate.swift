@@ -50,10 +50,14 @@ package final class AuthenticationGate {
         guard let parsed = try? RequestFrame(parsing: frame.bytes) else { return true }
         let context = RequestContext(
             broker: broker, listener: listener, caller: state.caller(of: parsed.header),
-            header: parsed.header, ticket: ticket, byteCount: frame.byteCount)
+            header: parsed.header, ticket: ticket, byteCount: frame.byteCount, client: state.clientNumber)
         let input = ConnectionAuthentication.Input(parsed.apiKey)
+        let reaction = authentication.reaction(to: input, now: now)
+        if reaction != .serve {
+            broker.clients.noteRequest(parsed.apiKey, byteCount: frame.byteCount, state.clientNumber)
+        }
         do throws(ProtocolError) {
-            switch authentication.reaction(to: input, now: now) {
+            switch reaction {
             case .serve:
                 if input == .versions, APIVersionsRequest.versions.contains(parsed.header.apiVersion) {
                     authentication.noteVersions()
@@ -195,7 +199,10 @@ package final class AuthenticationGate {
         let isUncertain = state.hasEarlyLogin || mayLackUser(context, authentication)
         do throws(SaslFailure) {
             let answer = try authentication.evaluateToken(request.authBytes, now: now)
-            if answer.milliseconds != nil { state.noteAuthentication(context.connection) }
+            if answer.milliseconds != nil {
+                state.noteAuthentication(context.connection)
+                context.nameClient(state)
+            }
             state.hasEarlyLogin = isUncertain && answer.milliseconds == nil
             context.respond(
                 SaslAuthenticateResponse(

@@ -1,0 +1,223 @@
+internal import Base
+internal import KafkaProtocol
+internal import RecordFormat
+
+/// The place of a connection's counters in the `LaneClients` of its lane.
+struct ClientNumber: Equatable, Sendable {
+    fileprivate let index: Int
+
+    /// Of other nodes. These counters are never read.
+    static let unlisted = ClientNumber(index: 0)
+    /// Of all clients that have no entry, or no longer have one.
+    static let others = ClientNumber(index: 1)
+}
+
+/// What the clients of one lane's connections have sent and received. Touched by the lane only.
+///
+/// A connection begins with counters of its own. Once its `ClientName` is known, it shares those of that
+/// name, which outlast it. Counting adds to an array, and neither allocates nor hashes.
+///
+/// A request keeps the number of its connection. If that has closed and its entry is given to another client
+/// before the response, the response is counted for that client. It takes hundreds of new names meanwhile.
+package final class LaneClients {
+    /// All entries at one moment. Copies share their memory until the lane counts again.
+    package struct Table: Sendable {
+        package fileprivate(set) var entries = [ClientEntry](repeating: ClientEntry(), count: 2)
+        /// `stride` for each entry.
+        fileprivate var counters = [Int](repeating: 0, count: 2 * LaneClients.stride)
+
+        package func counters(at index: Int) -> ArraySlice<Int> {
+            counters[(index * LaneClients.stride)..<((index + 1) * LaneClients.stride)]
+        }
+
+        package var others: (connectionCount: Int, counters: ArraySlice<Int>) {
+            (entries[ClientNumber.others.index].connectionCount, counters(at: ClientNumber.others.index))
+        }
+    }
+
+    package private(set) var table = Table()
+    private var numbers: [ClientName: ClientNumber] = [:]
+    private var free: [ClientNumber] = []
+    /// The entries that have lost their last connection, the oldest first. Some have connections again.
+    private var idle = Backlog<ClientNumber>()
+    private var lastSerial = 0
+    private let nameLimit: Int
+
+    /// A constant, where `allCases.count` would be computed at each use.
+    private static var stride: Int { ClientCounter.zstdBatches.rawValue + 1 }
+
+    /// The most entries with names on a node. A lane has its share, but at least an eighth.
+    static let nodeLimit = 16_384
+
+    init(laneCount: Int) {
+        invariant(Self.stride == ClientCounter.allCases.count, "a counter of clients has no room")
+        nameLimit = Self.nodeLimit / min(laneCount, 8)
+    }
+
+    /// Closed connections keep their entries for later listings, in a quarter of the room.
+    private var idleLimit: Int { nameLimit / 4 }
+
+    // MARK: Connections
+
+    /// - Returns: counters for a new connection alone.
+    func open() -> ClientNumber {
+        let number = newEntry()
+        table.entries[number.index].connectionCount = 1
+        add(1, .openedConnections, number)
+        return number
+    }
+
+    /// Moves a connection to the entry of its name.
+    /// - Parameter name: nil for another node.
+    func rename(_ old: ClientNumber, to name: ClientName?) -> ClientNumber {
+        let number = name.map(entry) ?? .unlisted
+        if number != .unlisted { table.entries[number.index].connectionCount += 1 }
+        if old.index > ClientNumber.others.index, table.entries[old.index].name == nil {
+            merge(old, into: number)
+        } else {
+            leave(old)
+        }
+        return number
+    }
+
+    /// - Parameter number: one that `rename` has returned.
+    func close(_ number: ClientNumber) {
+        add(1, .closedConnections, number)
+        leave(number)
+    }
+
+    private func entry(of name: ClientName) -> ClientNumber {
+        if let known = numbers[name] {
+            table.entries[known.index].wasReused = table.entries[known.index].isQueued
+            return known
+        }
+        while numbers.count >= nameLimit {
+            guard removeIdleEntry() else { return .others }
+        }
+        let number = newEntry()
+        table.entries[number.index].name = name
+        numbers[name] = number
+        return number
+    }
+
+    private func newEntry() -> ClientNumber {
+        let number = free.popLast() ?? ClientNumber(index: table.entries.count)
+        if number.index == table.entries.count {
+            table.entries.append(ClientEntry())
+            table.counters.append(contentsOf: repeatElement(0, count: Self.stride))
+        }
+        // A late response may have been counted in a free entry.
+        table.entries[number.index] = ClientEntry()
+        for offset in 0..<Self.stride { table.counters[number.index * Self.stride + offset] = 0 }
+        lastSerial += 1
+        table.entries[number.index].serial = lastSerial
+        return number
+    }
+
+    private func leave(_ number: ClientNumber) {
+        let index = number.index
+        if number == .unlisted { return }
+        invariant(table.entries[index].connectionCount > 0, "a connection leaves an entry twice")
+        table.entries[index].connectionCount -= 1
+        guard number != .others, table.entries[index].connectionCount == 0, !table.entries[index].isQueued
+        else { return }
+        table.entries[index].isQueued = true
+        idle.append(number)
+        while idle.count > idleLimit { _ = removeIdleEntry() }
+    }
+
+    /// Shortens the queue, or lets a client that keeps reconnecting pass a flood of other names.
+    /// - Returns: false if the queue was empty.
+    private func removeIdleEntry() -> Bool {
+        guard let number = idle.removeFirst() else { return false }
+        let wasReused = exchange(&table.entries[number.index].wasReused, with: false)
+        if table.entries[number.index].connectionCount > 0 {
+            table.entries[number.index].isQueued = false
+        } else if wasReused {
+            idle.append(number)
+        } else {
+            if let name = table.entries[number.index].name { numbers[name] = nil }
+            merge(number, into: .others)
+        }
+        return true
+    }
+
+    /// Frees an entry, and keeps its counts in another.
+    private func merge(_ number: ClientNumber, into target: ClientNumber) {
+        let (from, to) = (number.index * Self.stride, target.index * Self.stride)
+        for offset in 0..<Self.stride { table.counters[to + offset] &+= table.counters[from + offset] }
+        for (code, count) in exchange(&table.entries[number.index], with: ClientEntry()).errors {
+            table.entries[target.index].noteError(code, count: count)
+        }
+        free.append(number)
+    }
+
+    // MARK: Requests
+
+    @inline(__always)
+    func add(_ amount: Int, _ counter: ClientCounter, _ number: ClientNumber) {
+        table.counters[number.index &* Self.stride &+ counter.rawValue] &+= amount
+    }
+
+    @inline(__always)
+    func noteRequest(_ api: WireAPI?, byteCount: Int, _ number: ClientNumber) {
+        let counter: ClientCounter =
+            switch api {
+            case .produce: .produceRequests
+            case .fetch, .shareFetch: .fetchRequests
+            case .offsetCommit: .commitRequests
+            case .metadata: .metadataRequests
+            default: .otherRequests
+            }
+        add(1, counter, number)
+        add(byteCount &+ MessageWriter.lengthPrefixByteCount, .receivedBytes, number)
+    }
+
+    /// - Parameter frame: the bytes from which the request was decoded.
+    func noteProduced(_ request: borrowing FlatProduceRequest, _ frame: RawSpan, _ number: ClientNumber) {
+        add(1, request.acks < 0 ? .acksAll : request.acks == 0 ? .acksNone : .acksLeader, number)
+        for index in request.topics.indices {
+            table.entries[number.index].noteTopic(request.topics[index].name)
+        }
+        for index in request.batches.indices {
+            guard let range = request.batches[index].records,
+                let header = try? RecordBatchHeader(parsing: frame.extracting(range))
+            else { continue }
+            let counter: ClientCounter =
+                switch header.attributes.codec {
+                case .gzip?: .gzipBatches
+                case .snappy?: .snappyBatches
+                case .lz4?: .lz4Batches
+                case .zstd?: .zstdBatches
+                default: .plainBatches
+                }
+            add(1, counter, number)
+            add(range.count, .producedBytes, number)
+            add(Int(max(header.recordCount, 0)), .producedRecords, number)
+        }
+    }
+
+    @inline(__always)
+    func noteFetched(byteCount: Int, of topic: String, _ number: ClientNumber) {
+        add(byteCount, .fetchedBytes, number)
+        table.entries[number.index].noteTopic(topic)
+    }
+
+    func noteErrors(_ codes: [ErrorCode], _ number: ClientNumber) {
+        for code in codes where code != .none {
+            add(1, .errors, number)
+            table.entries[number.index].noteError(code)
+        }
+    }
+
+    /// For a client whose connection is on another node.
+    func noteErrors(_ codes: [ErrorCode], of name: ClientName) {
+        let number = rename(.unlisted, to: name)
+        noteErrors(codes, number)
+        leave(number)
+    }
+
+    func notePause(_ pause: QuotaPause, _ number: ClientNumber, now: UInt64) {
+        table.entries[number.index].notePause(pause, now: now)
+    }
+}
