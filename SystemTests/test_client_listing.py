@@ -216,6 +216,7 @@ def test_users_errors_and_topics_are_shown_only_to_who_may_describe_them(system)
     for report in (listing(cluster, "--since-start", *login("bob")), bob.get("clients?intervalMs=0")):
         assert "writer" in json.dumps(report)
         assert "payroll" not in json.dumps(report)
+        assert "dmq-node" not in json.dumps(report)
     assert bob.get("clients?intervalMs=0&topic=payroll")["clients"] == []
 
 

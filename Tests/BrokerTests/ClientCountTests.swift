@@ -15,9 +15,7 @@ struct ClientCountTests {
 
     private func sum(_ counter: ClientCounter, _ table: LaneClients.Table) -> Int {
         let named = table.entries.indices.filter { table.entries[$0].name != nil }
-        return (named.map(table.counters) + [table.others.counters]).reduce(0) {
-            $0 + $1[$1.startIndex + counter.rawValue]
-        }
+        return (named + [LaneClients.Table.othersIndex]).reduce(0) { $0 + table.counts[$1][counter] }
     }
 
     @Test("Batches, fetched bytes and errors are counted for their sender", arguments: [1, 3])
@@ -85,12 +83,13 @@ struct ClientCountTests {
             clients.close(clients.rename(clients.open(), to: name(step % 100 == 0 ? "steady" : "\(step)")))
         }
         let index = clients.table.entries.firstIndex { $0.name?.clientID == "steady" }
-        #expect(index.flatMap { clients.table.counters(at: $0).first } == 50)
+        #expect(index.map { clients.table.counts[$0][.openedConnections] } == 50)
     }
 
     @Test("A long name is cut between characters")
     func longNames() {
-        #expect(name(String(repeating: "ü", count: 200)).clientID == String(repeating: "ü", count: 126) + "...")
+        #expect(
+            name(String(repeating: "ü", count: 200)).clientID == String(repeating: "ü", count: 126) + "...")
     }
 
     @Test("Pauses count as they pass, and overlapping ones once")

@@ -35,17 +35,22 @@ enum ClientsHandler {
         let isVisible = context.permission(.describe, .topic)
         context.respond(itemCount: readings.reduce(0) { $0 + $1.table.entries.count }) {
             var response = head
-            response.otherCounters = ClientCounter.allCases.map { _ in 0 }
+            var others = ClientCounts()
             for reading in readings {
                 response.clients += reading.table.entries.indices.compactMap {
                     describe(at: $0, of: reading, isVisible)
                 }
-                let others = reading.table.others
-                response.otherConnections += Int32(clamping: others.connectionCount)
-                response.otherCounters = zip(response.otherCounters, others.counters).map { $0 &+ Int64($1) }
+                let index = LaneClients.Table.othersIndex
+                response.otherConnections += Int32(clamping: reading.table.entries[index].connectionCount)
+                others.add(reading.table.counts[index])
             }
+            response.otherCounters = list(others)
             return response
         }
+    }
+
+    private static func list(_ counts: ClientCounts) -> [Int64] {
+        ClientCounter.allCases.map { Int64(counts[$0]) }
     }
 
     private static func describe(at index: Int, of reading: Reading, _ isVisible: (String) -> Bool)
@@ -53,12 +58,12 @@ enum ClientsHandler {
     {
         let entry = reading.table.entries[index]
         guard let name = entry.name else { return nil }
-        var counters = reading.table.counters(at: index)
+        var counters = list(reading.table.counts[index])
         while counters.last == 0 { counters.removeLast() }
         return DescribeClientsResponse.Client(
             serial: Int64(reading.lane << 48 | entry.serial), clientID: name.clientID, user: name.user,
             host: "\(name.host)", library: name.library, connections: Int32(clamping: entry.connectionCount),
-            counters: counters.map { Int64($0) }, topics: entry.topics.filter(isVisible),
+            counters: counters, topics: entry.topics.filter(isVisible),
             hasMoreTopics: entry.hasMoreTopics,
             errors: entry.errors.map { .init(code: $0.code.rawValue, count: Int64($0.count)) },
             throttledMilliseconds: entry.pausedMilliseconds(until: reading.time),

@@ -77,4 +77,11 @@ extension RecordBatchHeader {
         return magic == currentMagic
             ? BatchAttributes(rawValue: batch.bigEndianInteger(at: Field.attributes)).codec : nil
     }
+
+    /// What the header of a batch claims, without any check; nil if the bytes are too few for one.
+    package static func summary(of batch: RawSpan) -> (codecNumber: UInt8, recordCount: Int32)? {
+        guard batch.byteCount >= Field.records else { return nil }
+        let attributes = BatchAttributes(rawValue: batch.bigEndianInteger(at: Field.attributes))
+        return (attributes.codecNumber, batch.bigEndianInteger(at: Field.recordCount))
+    }
 }

@@ -52,7 +52,7 @@ function showClients(element, listing, grouping) {
             : h('ul.notes', listing.advice.map(({ message, remedy }) =>
                 note('advice', data(sentence(message)), data(sentence(remedy))))),
         h('h2', 'Load'),
-        table(columns(grouping), clients, { label: 'Clients', empty: 'No client is connected.' }),
+        table(columns(grouping), clients, { label: 'Clients', pageSize: 20, empty: 'No client is connected.' }),
         more > 0 && h('p.quiet', `${plural(more, 'further row is', 'further rows are')} not listed.`),
         unnamed.connections + unnamed.counts.requests > 0 && h('p.quiet',
             `Clients that the brokers have no room to name have ${plural(unnamed.connections, 'connection')}, `

@@ -10,6 +10,7 @@ package struct ClientEntry: Sendable {
     package var connectionCount = 0
     package private(set) var topics: [String] = []
     package private(set) var hasMoreTopics = false
+    private var lastTopic = ""
     package private(set) var errors: [(code: ErrorCode, count: Int)] = []
     /// The quota of the last pause.
     package private(set) var quota: QuotaKind?
@@ -25,16 +26,14 @@ package struct ClientEntry: Sendable {
     private static let topicByteCount = 249
     private static let errorLimit = 8
 
+    /// Whether `noteTopic` is needless. A lane reuses its strings for names, so their bytes are not compared.
     @inline(__always)
-    mutating func noteTopic(_ topic: String) {
-        if hasMoreTopics { return }
-        for index in topics.indices where topics[index] == topic { return }
-        addTopic(topic)
-    }
+    func isLastTopic(_ topic: String) -> Bool { hasMoreTopics || lastTopic._isIdentical(to: topic) }
 
-    @inline(never)
-    private mutating func addTopic(_ topic: String) {
+    mutating func noteTopic(_ topic: String) {
         if topic.isEmpty || topic.utf8.count > Self.topicByteCount { return }
+        lastTopic = topic
+        if topics.contains(topic) { return }
         if topics.count == Self.topicLimit { hasMoreTopics = true } else { topics.append(topic) }
     }
 

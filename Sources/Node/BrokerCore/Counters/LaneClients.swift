@@ -1,6 +1,5 @@
 internal import Base
 internal import KafkaProtocol
-internal import RecordFormat
 
 /// The place of a connection's counters in the `LaneClients` of its lane.
 struct ClientNumber: Equatable, Sendable {
@@ -23,16 +22,11 @@ package final class LaneClients {
     /// All entries at one moment. Copies share their memory until the lane counts again.
     package struct Table: Sendable {
         package fileprivate(set) var entries = [ClientEntry](repeating: ClientEntry(), count: 2)
-        /// `stride` for each entry.
-        fileprivate var counters = [Int](repeating: 0, count: 2 * LaneClients.stride)
+        /// In the order of the entries.
+        package fileprivate(set) var counts = [ClientCounts](repeating: ClientCounts(), count: 2)
 
-        package func counters(at index: Int) -> ArraySlice<Int> {
-            counters[(index * LaneClients.stride)..<((index + 1) * LaneClients.stride)]
-        }
-
-        package var others: (connectionCount: Int, counters: ArraySlice<Int>) {
-            (entries[ClientNumber.others.index].connectionCount, counters(at: ClientNumber.others.index))
-        }
+        /// The place of the clients without an entry of their own.
+        package static var othersIndex: Int { ClientNumber.others.index }
     }
 
     package private(set) var table = Table()
@@ -43,14 +37,10 @@ package final class LaneClients {
     private var lastSerial = 0
     private let nameLimit: Int
 
-    /// A constant, where `allCases.count` would be computed at each use.
-    private static var stride: Int { ClientCounter.zstdBatches.rawValue + 1 }
-
     /// The most entries with names on a node. A lane has its share, but at least an eighth.
     static let nodeLimit = 16_384
 
     init(laneCount: Int) {
-        invariant(Self.stride == ClientCounter.allCases.count, "a counter of clients has no room")
         nameLimit = Self.nodeLimit / min(laneCount, 8)
     }
 
@@ -104,11 +94,11 @@ package final class LaneClients {
         let number = free.popLast() ?? ClientNumber(index: table.entries.count)
         if number.index == table.entries.count {
             table.entries.append(ClientEntry())
-            table.counters.append(contentsOf: repeatElement(0, count: Self.stride))
+            table.counts.append(ClientCounts())
         }
         // A late response may have been counted in a free entry.
         table.entries[number.index] = ClientEntry()
-        for offset in 0..<Self.stride { table.counters[number.index * Self.stride + offset] = 0 }
+        table.counts[number.index] = ClientCounts()
         lastSerial += 1
         table.entries[number.index].serial = lastSerial
         return number
@@ -144,8 +134,7 @@ package final class LaneClients {
 
     /// Frees an entry, and keeps its counts in another.
     private func merge(_ number: ClientNumber, into target: ClientNumber) {
-        let (from, to) = (number.index * Self.stride, target.index * Self.stride)
-        for offset in 0..<Self.stride { table.counters[to + offset] &+= table.counters[from + offset] }
+        table.counts[target.index].add(table.counts[number.index])
         for (code, count) in exchange(&table.entries[number.index], with: ClientEntry()).errors {
             table.entries[target.index].noteError(code, count: count)
         }
@@ -156,50 +145,32 @@ package final class LaneClients {
 
     @inline(__always)
     func add(_ amount: Int, _ counter: ClientCounter, _ number: ClientNumber) {
-        table.counters[number.index &* Self.stride &+ counter.rawValue] &+= amount
+        table.counts[number.index][counter] &+= amount
     }
 
     @inline(__always)
     func noteRequest(_ api: WireAPI?, byteCount: Int, _ number: ClientNumber) {
-        let counter: ClientCounter =
-            switch api {
-            case .produce: .produceRequests
-            case .fetch, .shareFetch: .fetchRequests
-            case .offsetCommit: .commitRequests
-            case .metadata: .metadataRequests
-            default: .otherRequests
-            }
-        add(1, counter, number)
-        add(byteCount &+ MessageWriter.lengthPrefixByteCount, .receivedBytes, number)
+        table.counts[number.index].addRequest(api, byteCount: byteCount)
     }
 
     /// - Parameter frame: the bytes from which the request was decoded.
-    func noteProduced(_ request: borrowing FlatProduceRequest, _ frame: RawSpan, _ number: ClientNumber) {
-        add(1, request.acks < 0 ? .acksAll : request.acks == 0 ? .acksNone : .acksLeader, number)
-        for index in request.topics.indices {
-            table.entries[number.index].noteTopic(request.topics[index].name)
+    @inline(never)
+    func noteProduced(_ request: inout FlatProduceRequest, _ frame: RawSpan, _ number: ClientNumber) {
+        for index in request.topics.indices
+        where !table.entries[number.index].isLastTopic(request.topics[index].name) {
+            noteTopic(request.topics[index].name, number)
         }
-        for index in request.batches.indices {
-            guard let range = request.batches[index].records,
-                let header = try? RecordBatchHeader(parsing: frame.extracting(range))
-            else { continue }
-            let counter: ClientCounter =
-                switch header.attributes.codec {
-                case .gzip?: .gzipBatches
-                case .snappy?: .snappyBatches
-                case .lz4?: .lz4Batches
-                case .zstd?: .zstdBatches
-                default: .plainBatches
-                }
-            add(1, counter, number)
-            add(range.count, .producedBytes, number)
-            add(Int(max(header.recordCount, 0)), .producedRecords, number)
-        }
+        table.counts[number.index].addBatches(of: &request, frame)
     }
 
     @inline(__always)
     func noteFetched(byteCount: Int, of topic: String, _ number: ClientNumber) {
         add(byteCount, .fetchedBytes, number)
+        if !table.entries[number.index].isLastTopic(topic) { noteTopic(topic, number) }
+    }
+
+    @inline(never)
+    private func noteTopic(_ topic: String, _ number: ClientNumber) {
         table.entries[number.index].noteTopic(topic)
     }
 

@@ -29,7 +29,7 @@ enum ProduceHandler {
             let code: ErrorCode = context.version < 3 ? .unsupportedVersion : .invalidRequiredAcks
             return refuseAll(operation.request, context, code)
         }
-        broker.clients.noteProduced(operation.request, frame.bytes, context.clientNumber)
+        broker.clients.noteProduced(&operation.request, frame.bytes, context.clientNumber)
         if broker.isAuthorizing, hasForbiddenTransaction(operation.request, context, frame) {
             return refuseAll(operation.request, context, .transactionalIDAuthorizationFailed)
         }

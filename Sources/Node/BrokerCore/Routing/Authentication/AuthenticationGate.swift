@@ -201,7 +201,8 @@ package final class AuthenticationGate {
             let answer = try authentication.evaluateToken(request.authBytes, now: now)
             if answer.milliseconds != nil {
                 state.noteAuthentication(context.connection)
-                context.nameClient(state)
+                // Whether the caller is a node depends on its new principal, which its next request has.
+                if context.caller.nodeID == nil { context.nameClient(state) }
             }
             state.hasEarlyLogin = isUncertain && answer.milliseconds == nil
             context.respond(
