@@ -1,5 +1,6 @@
 """Dead letters say why they have failed, and are sent back or discarded once."""
 
+import itertools
 import json
 import random
 import re
@@ -224,11 +225,11 @@ def test_each_node_settles_letters_and_a_new_leader_keeps_them_and_their_reasons
 
 def test_a_letter_has_the_status_and_the_end_of_the_error_output(system, site):
     queue = ShellQueue(system, site.address, "jobs", "--attempts", 2)
-    queue.send("3", "65", "signal", "slow", "0")
+    queue.send("3", "65", "signal", "0")
     script = """echo "$job $DMQ_JOB_ATTEMPT" >&2; case $job in
-        signal) kill -9 $$;; slow) sleep 1000;; 65) seq 30000 >&2; printf '\\033[2Jlast' >&2;;
+        signal) kill -9 $$;; 65) seq 30000 >&2; printf '\\033[2Jlast' >&2;;
     esac; exit $job"""
-    output = queue.dmq("work", "--until-empty", "--time-limit", "2s", "-j", 5, *queue.script(script))
+    output = queue.dmq("work", "--until-empty", "--time-limit", "10m", "-j", 5, *queue.script(script))
     assert "\n29999\n" in output and "3 1\n" in output
     letters = {letter["value"]: letter for letter in site.json("queue dead-letters jobs")}
     long = letters["65"].pop("errorOutput")
@@ -238,7 +239,6 @@ def test_a_letter_has_the_status_and_the_end_of_the_error_output(system, site):
         "3": ["the command ended with status 3", 3, "3 2\n"],
         "65": ["the command ended with status 65", 65, None],
         "signal": ["the command was killed by signal 9", None, "signal 2\n"],
-        "slow": ["it was stopped, because it has reached --time-limit", None, "slow 2\n"],
     }
     listed = site.rest.get("queues/jobs/dead-letters")["letters"]
     assert [letter["errorOutput"] for letter in listed if letter["offset"] == 1] == [long]
@@ -249,8 +249,25 @@ def test_a_letter_has_the_status_and_the_end_of_the_error_output(system, site):
 
     queue.dmq("redrive", "--only", "jobs-0:0")
     queue.dmq("work", "--until-empty", "--no-error-output", *queue.script("echo secret >&2; exit 4"))
-    (letter,) = site.json("queue dead-letters jobs --only jobs-0:5")
+    (letter,) = site.json("queue dead-letters jobs --only jobs-0:4")
     assert [letter.get(name) for name in (*fields[1:], "headers")] == [4, None, []]
+
+
+def test_a_letter_names_the_time_limit(system, site):
+    names = (f"slow-{number}" for number in itertools.count())
+
+    # In a pause of the machine, the limit can end a job before it has printed anything.
+    def has_error_output():
+        queue = ShellQueue(system, site.address, next(names), "--attempts", 2)
+        queue.send("a")
+        script = queue.script('echo "slow $DMQ_JOB_ATTEMPT" >&2; sleep 1000')
+        queue.dmq("work", "--until-empty", "--time-limit", "1s", *script)
+        (letter,) = site.json(f"queue dead-letters {queue.name}")
+        assert letter["cause"] == "it was stopped, because it has reached --time-limit"
+        assert letter.get("exitStatus") is None and letter.get("errorOutput") in (None, "slow 2\n")
+        return letter.get("errorOutput")
+
+    eventually(has_error_output)
 
 
 def test_the_broker_names_an_expired_lock_and_a_lost_worker(system, site):

@@ -26,8 +26,11 @@ GRACE = {"dmq.delete.grace.ms": "1h"}
 def test_a_deleted_topic_is_hidden_keeps_its_name_and_comes_back_whole(system):
     site = Site(system, {**GRACE, "offsets.retention.check.interval.ms": 100})
     site.create(config={"retention.ms": "86400000"})
-    producer = site.producer({"message.timeout.ms": 3000, "enable.idempotence": False})
-    site.write("abc", producer=producer)
+    # It gives up at the first refusal. A short time-out would also end a good write on a busy machine.
+    impatient = {"retries": 0, "topic.metadata.propagation.max.ms": 0, "enable.idempotence": False}
+    site.write("ab")
+    producer = site.producer(impatient)
+    assert site.write("c", producer=producer) == [2]
     site.dmq("topic trim t --before-offset 1")
     site.commit(2)
     transaction = site.transaction("d")

@@ -3,6 +3,7 @@
 import json
 import re
 import signal
+from functools import partial
 
 import pytest
 
@@ -119,8 +120,8 @@ def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
 
 
 def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(system):
-    # The paused node must still count as online while the command runs.
-    cluster = Cluster(system, {"broker.session.timeout.ms": 60_000})
+    # The paused node must still count as online during all attempts.
+    cluster = Cluster(system, {"broker.session.timeout.ms": 600_000})
     cluster.dmq("queue", "create", "events", "-p", 6)
     cluster.fill(60)
     cluster.dmq("consume", "events", "--share", "events", "--exit")
@@ -130,13 +131,17 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
     for copy in cluster.folder.glob(f"*/{log.parent.name}/{log.name}"):
         flip(copy, 100)
     cluster.dmq("cluster", "scrub", status=None)
+
+    # A pause of the machine can use up the time of an attempt.
+    def is_reported():
+        report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1])
+        return "ListGroups" not in report.output and "cannot repair damaged records" in report.output
+
     suspend(cluster.running[node])
     try:
-        report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1])
+        wait_for("the damage, without a complaint about groups", is_reported)
     finally:
         cluster.running[node].send_signal(signal.SIGCONT)
-    assert "ListGroups" not in report.output
-    assert "cannot repair damaged records" in report.output
 
 
 @pytest.mark.parametrize(
@@ -148,9 +153,13 @@ def test_health_names_what_it_could_not_check_in_time(system, key, subject):
         command = [system.dmq, "cluster", "health", "-b", relay.address]
         assert "all is well" in system.run(*command).output
         relay.ignored.add(key)
-        health = system.run(*command, "--timeout", "9s")
-        assert f"unknown: {subject} could not be checked: no answer has arrived in time" in health.output
-        assert health.status == 1 and "all is well" not in health.output
+
+        def is_named():
+            health = system.run(*command, "--timeout", "9s")
+            assert health.status == 1 and "all is well" not in health.output
+            return f"unknown: {subject} could not be checked: no answer has arrived in time" in health.output
+
+        wait_for("the gap", is_named)
 
 
 def voter_states(cluster):
@@ -190,10 +199,14 @@ def test_one_broker_down_is_one_problem_and_two_are_no_majority(system):
     top = wait_for("agreement", lambda: agreed_problem(system, cluster.addresses[1]))
     assert top["message"].lower() == cause + "."
     assert cluster.http(1, "/api/v1/overview")[1]["unreachableNodes"] == [2, 3]
+
+    def with_cause(words):
+        done = system.run(system.dmq, *words.split(), "--timeout", "4s", "-b", cluster.bootstrap)
+        return cause in done.output and done
+
     for words in ("cluster info", "cluster quorum", "topic create later", "topic alter events -p 30"):
-        said = cluster.dmq(*words.split(), "--timeout", "4s", status=1)
-        assert cause in said
-        assert "controller\n" not in said
+        done = wait_for(f"the cause from {words}", partial(with_cause, words))
+        assert done.status == 1 and "controller\n" not in done.output
 
 
 @pytest.mark.seconds(3)

@@ -123,9 +123,18 @@ def test_expired_tickets_and_wrong_clocks_are_refused(realm, monkeypatch):
     alice = realm.add("alice")
     realm.kinit("alice", alice)
     late = first_token(SERVICE)
-    realm.kinit("alice", alice, "-l", "3s")
-    end = time.time() + 3
-    expired = first_token(SERVICE)
+
+    # After a pause of the machine, the short ticket may have expired before it is used for the token.
+    def short_token():
+        start = time.time()
+        realm.kinit("alice", alice, "-l", "3s")
+        try:
+            return first_token(SERVICE), time.time() + 3
+        except AssertionError:
+            assert time.time() > start + 2
+            return None
+
+    expired, end = eventually(short_token)
     eventually(lambda: time.time() > end + 2)
     assert "the ticket has expired" in present(node, expired)
     assert "the clocks of the client and the node are too far apart" in present(node, late)

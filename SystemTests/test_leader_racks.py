@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, Cluster
 from mirror_sites import Site
 from runbook_entries import following
 from scripts.waiting import wait_for
@@ -50,7 +50,7 @@ class Racks(Cluster):
 
 @pytest.mark.seconds(10)
 def test_leaders_follow_the_rack_without_the_balancer(system):
-    cluster = Racks(system, WITHOUT_BALANCER, [2, 3, 4])
+    cluster = Racks(system, FIXED_LEADERS, [2, 3, 4])
     cluster.run("topic create events -p 4 -r 3 -c dmq.leader.rack=c")
     cluster.run("topic alter events -p 6")
     cluster.expect("events", {3: 3, 4: 3})
@@ -113,7 +113,9 @@ def roomy_disk(system):
 
 @pytest.mark.seconds(10)
 def test_the_balancer_copies_into_the_rack_and_makes_up_for_it(system, roomy_disk):
-    cluster = Racks(system, {"leader.imbalance.check.interval.seconds": 1}, [2, 3], roomy_disk)
+    # Only the balancer may move leaders, since its moves are counted.
+    settings = {**FIXED_LEADERS, "dmq.balancer.enable": "true", "leader.imbalance.check.interval.seconds": 1}
+    cluster = Racks(system, settings, [2, 3], roomy_disk)
     cluster.run("topic create events -p 6 -r 2")
     cluster.run("topic create other -p 12 -r 3")
     cluster.fill(100)
@@ -129,7 +131,7 @@ def test_the_balancer_copies_into_the_rack_and_makes_up_for_it(system, roomy_dis
 
 
 def test_the_remedies_of_health_bring_the_leaders_into_their_rack(system, roomy_disk):
-    cluster = Racks(system, WITHOUT_BALANCER, [2], roomy_disk)
+    cluster = Racks(system, FIXED_LEADERS, [2], roomy_disk)
     cluster.run("topic create events -p 2 -r 1 -c dmq.leader.rack=B")
     with following("leader-rack-unknown", cluster) as step:
         step("topic alter", is_advised=True, TOPIC="events", RACK="b")
@@ -145,7 +147,7 @@ def test_a_restore_carries_the_settings_about_zones_and_a_mirror_does_not(system
     source.write("abc")
     source.dmq("backup copy")
 
-    restored = Racks(system, {**WITHOUT_BALANCER, "default.replication.factor": 1}, [2])
+    restored = Racks(system, {**FIXED_LEADERS, "default.replication.factor": 1}, [2])
     restored.dmq("restore", system.folder / "copy")
     restored.catch_up()
     assert [one["replicas"] for one in restored.partitions("t")] == [[2]] * 4

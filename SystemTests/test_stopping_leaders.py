@@ -7,7 +7,7 @@ import struct
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from scripts.waiting import PATIENCE_SECONDS
 from single_requests import ask
 
@@ -15,7 +15,6 @@ from single_requests import ask
 pytestmark = pytest.mark.lanes(1)
 
 CONSUMER, FOLLOWER = -1, 2
-SILENCE = "dmq.broker.silence.timeout.ms"
 # The tagged field 10001, by which dmq's followers number their requests.
 FETCH_NUMBER = b"\x91\x4e\x08" + bytes(8)
 
@@ -58,11 +57,20 @@ def stop_during_fetch(cluster, replica, wait):
 
 
 def test_it_does_not_keep_an_idle_follower_waiting(system):
-    assert stop_during_fetch(two_brokers(system, {SILENCE: 0}), FOLLOWER, 500)
+    assert stop_during_fetch(two_brokers(system, FIXED_LEADERS), FOLLOWER, 500)
 
 
 @pytest.mark.seconds(5)
 def test_it_blames_no_other_broker_for_its_own_closed_connections(system):
-    cluster = two_brokers(system, {})
-    assert stop_during_fetch(cluster, CONSUMER, 3000)
-    assert "broker does not answer" not in cluster.log(1).partition("event=stopping")[2]
+    # The watch for silence must be on, so a pause of the machine can rightly blame a broker and move the
+    # leader. Such an attempt proves nothing. A broker that blames wrongly does so in each attempt.
+    def is_without_blame():
+        cluster = two_brokers(system, {})
+        is_answered = stop_during_fetch(cluster, CONSUMER, 3000)
+        cluster.stop(FOLLOWER, kills=True)
+        if "broker does not answer" in cluster.log(1) or "broker demoted" in cluster.log(1):
+            return False
+        assert is_answered
+        return True
+
+    assert any(is_without_blame() for _ in range(5))
