@@ -82,7 +82,7 @@ def test_a_link_selects_the_tool_which_ignores_the_variables_of_dmq(
         ("topics --alter --topic a --config a=b", "kafka-configs"),
         ("topics --help", "--if-not-exists"),
         ("console-consumer --topic a --formatter my.Formatter", "dmq consume --format"),
-        ("consumer-groups --reset-offsets --export", "dmq group reset-offsets"),
+        ("consumer-groups --reset-offsets --export", "--group"),
         ("acls --add --group g --operation Write --allow-principal User:a", "Read"),
         ("cluster unregister --id 1", "dmq broker unregister"),
         ("delete-records.sh", "dmq topic trim"),

@@ -83,6 +83,20 @@ package enum ClientOptions {
             file: command.textIfGiven(propertiesName), pairs: pairs)
     }
 
+    /// The options that were given to reach the cluster, for another command.
+    /// - Parameter hidesSecrets: for a command that is printed. Its reader has to fill them in.
+    package static func connectionWords(_ command: ParsedCommand, hidesSecrets: Bool) -> [String] {
+        let names = ["bootstrap", "profile", "config", "client-id", "timeout"].filter(command.has)
+        // Only --command-config means the same to all commands.
+        let words = names.map { "--\($0 == "config" ? "command-config" : $0)=\(command.text($0))" }
+        return words
+            + command.texts("client-property").flatMap { pair -> [String] in
+                let name = String(((try? RpkHabits.property(pair)) ?? pair).prefix { $0 != "=" })
+                let isSecret = ClientProperties.secretNames.contains(name) || SecretText.looksSecret(pair)
+                return ["-X", hidesSecrets && isSecret ? "\(name)=\(SecretText.omitted)" : pair]
+            }
+    }
+
     /// For a command that needs the properties too. Their file may be a pipe, which can be read only once.
     package static func withClient(
         _ command: ParsedCommand, of choice: ClusterChoice, watchesAddresses: Bool = true,
@@ -97,10 +111,13 @@ package enum ClientOptions {
         if command.flag("verbose") {
             configuration.log = Logger(component: "client", minimumLevel: .debug, sink: StandardErrorLog())
         }
-        let span = command.text("timeout")
+        let (span, host) = (command.text("timeout"), CommandHost.current)
         configuration.noBrokerReached = { attempts in
-            Terminal.complain(
-                "no broker can be reached: \(attempts.joined(separator: ", ")); trying again for \(span)")
+            // The client's thread does not know where the command's messages go.
+            CommandHost.$current.withValue(host) {
+                Terminal.complain(
+                    "no broker can be reached: \(attempts.joined(separator: ", ")); trying again for \(span)")
+            }
         }
         let client = try Client(configuration)
         let watch = watchesAddresses ? AddressWatch(client) : nil

@@ -25,8 +25,8 @@ enum GroupCommand {
                 try await DeadLetterCommand(command: command, client: client, output: output).show()
             case .redrive:
                 try await DeadLetterCommand(command: command, client: client, output: output).redrive()
-            case .delete: try await delete(command, Admin(client, command), output)
-            case .deleteOffsets: try await deleteOffsets(command, Admin(client, command), output)
+            case .delete: try await delete(command, client, output)
+            case .deleteOffsets: try await deleteOffsets(command, client, output)
             }
         }
     }
@@ -78,22 +78,41 @@ enum GroupCommand {
                     CommandOption(
                         "shift-by", .text, placeholder: "COUNT",
                         summary: "forward by this number of records, or back: --shift-by=-10"),
+                    CommandOption("to-current", .flag, summary: "where they are, to save them with --export"),
+                    CommandOption(
+                        "from-file", .text, placeholder: "FILE",
+                        summary:
+                            "to those in lines of [GROUP,]TOPIC,PARTITION,OFFSET; - is the standard input"),
+                    CommandOption(
+                        "exact", .flag, summary: "with --from-file: also offsets that are not in the log"),
+                    CommandOption(
+                        "export", .flag, summary: "print the new offsets as a file for --from-file"),
+                    OffsetUndo.option,
                     CommandOption(
                         "share", .flag, summary: "if the group does not exist, create a share group"),
                     CommandOption("execute", .flag, summary: "change the offsets"),
                     CommandOption(
                         "dry-run", .flag, summary: "only show the new offsets, even with --execute"),
-                ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group"),
+                ],
+                arguments: CommandArguments(
+                    "GROUP", count: 0...1, "ID of the group; none for all in the file"),
                 examples: [
                     CommandExample(
                         "dmq group reset-offsets readers --to-earliest", "shows the new offsets"),
                     CommandExample(
                         "dmq group reset-offsets readers -t events:0,1 --shift-by=-100 --execute",
                         "two partitions, a hundred records back"),
-                ], notes: ["Without --topic, all partitions with a committed offset are changed."]),
+                    CommandExample(
+                        "dmq group reset-offsets readers --to-current --export > offsets.csv",
+                        "saves the offsets, as Kafka's tool does"),
+                ],
+                notes: [
+                    "Without --topic, all partitions with a committed offset, or in the file, are changed.",
+                    "After a change, the command that undoes it is printed on the standard error.",
+                ]),
             CommandDescription(
                 name: "delete", summary: "Deletes groups without members, and their committed offsets.",
-                options: [DryRun.option],
+                options: [DryRun.option, OffsetUndo.option],
                 arguments: CommandArguments("GROUP", count: 1...1000, "IDs of groups")),
             CommandDescription(
                 name: "delete-offsets",
@@ -102,7 +121,7 @@ enum GroupCommand {
                     CommandOption(
                         "topic", short: "t", .text, placeholder: "TOPIC[:PARTITION,...]", isRequired: true,
                         repeats: true, summary: "all partitions of the topic, or these ones"),
-                    DryRun.option,
+                    DryRun.option, OffsetUndo.option,
                 ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group")),
             DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,
         ])
@@ -127,12 +146,18 @@ enum GroupCommand {
     // MARK: delete
 
     private static func delete(
-        _ command: ParsedCommand, _ admin: Admin, _ output: Output
+        _ command: ParsedCommand, _ client: Client, _ output: Output
     ) async throws -> Bool {
         let change = RepeatedChange("group", "deleted", command, output, isDryRun: command.isDryRun)
-        let done = try await change.run(on: command.arguments) { id in
-            if command.isDryRun { return try await checkDeletion(id, admin) }
-            try await admin.deleteGroup(id)
+        var done: [String] = []
+        try await OffsetUndo(command).aroundRemoval(from: command.isDryRun ? [] : command.arguments, client) {
+            let admin = Admin(client, command)
+            done = try await change.run(on: command.arguments) { id in
+                if command.isDryRun { return try await checkDeletion(id, admin) }
+                try await admin.deleteGroup(id)
+            }
+            try output.flush()
+            return !done.isEmpty
         }
         return done.count == command.arguments.count
     }
@@ -146,8 +171,9 @@ enum GroupCommand {
     }
 
     private static func deleteOffsets(
-        _ command: ParsedCommand, _ admin: Admin, _ output: Output
+        _ command: ParsedCommand, _ client: Client, _ output: Output
     ) async throws -> Bool {
+        let admin = Admin(client, command)
         let group = command.arguments[0]
         let choice = try PartitionChoice(command.texts("topic"))
         let isShareGroup = try await admin.describeGroup(group).isShareGroup
@@ -160,12 +186,26 @@ enum GroupCommand {
         if chosen.isEmpty {
             throw CommandFailure("group \(group) has no committed offsets for \(choice)")
         }
-        let results =
-            command.isDryRun
-            ? [:] : try await admin.deleteOffsets(of: group, isShareGroup: isShareGroup, chosen)
+        if command.isDryRun { return try showDeletion(chosen, stored, nil, command, output) }
+        var isClean = false
+        try await OffsetUndo(command).aroundRemoval(from: [group], only: choice, client) {
+            let results = try await admin.deleteOffsets(of: group, isShareGroup: isShareGroup, chosen)
+            isClean = try showDeletion(chosen, stored, results, command, output)
+            try output.flush()
+            return results.values.contains { (try? $0.get()) != nil }
+        }
+        return isClean
+    }
+
+    /// - Parameter results: nil in a dry run.
+    private static func showDeletion(
+        _ chosen: [TopicPartition], _ stored: [TopicPartition: GroupOffset],
+        _ results: [TopicPartition: Result<Void, ClientError>]?, _ command: ParsedCommand, _ output: Output
+    ) throws -> Bool {
+        let group = command.arguments[0]
         var isClean = true
         for partition in chosen {
-            switch command.isDryRun ? .success(()) : results[partition] {
+            switch results == nil ? .success(()) : results?[partition] {
             case .success:
                 if command.flag("json") {
                     try output.json { json in

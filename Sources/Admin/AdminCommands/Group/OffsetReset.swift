@@ -15,95 +15,147 @@ struct OffsetReset {
         case offset = "to-offset"
         case time = "to-time"
         case shift = "shift-by"
+        case current = "to-current"
+        case file = "from-file"
+    }
+
+    private enum Target {
+        case log(OffsetResetTarget)
+        case current
+        case file(OffsetFile)
     }
 
     private let command: ParsedCommand
     private let client: Client
     private let output: Output
-    private let group: String
-    private let target: OffsetResetTarget
+    private let groups: [String]
+    private let target: Target
     private let choice: PartitionChoice
 
-    init(_ command: ParsedCommand, _ client: Client, _ output: Output) throws(CommandLineError) {
+    private var executes: Bool { command.flag("execute") && !command.isDryRun }
+
+    init(_ command: ParsedCommand, _ client: Client, _ output: Output) throws {
         self.command = command
         self.client = client
         self.output = output
-        group = command.arguments[0]
-        target = try Self.target(command)
         choice = try PartitionChoice(command.texts("topic"))
+        if command.flag("export"), command.flag("json") {
+            throw CommandLineError.badValue(option: "the output", value: "--export --json", reason: "use one")
+        }
+        target = try Self.target(command)
+        guard case .file(let file) = target else {
+            if command.arguments.isEmpty { throw CommandLineError.tooFewArguments(expected: "GROUP") }
+            if command.flag("exact") { throw CommandLineError.missingOption("--from-file", expected: "FILE") }
+            groups = command.arguments
+            return
+        }
+        groups = command.arguments.isEmpty ? file.groups : command.arguments
     }
 
-    private static func target(_ command: ParsedCommand) throws(CommandLineError) -> OffsetResetTarget {
+    private static func target(_ command: ParsedCommand) throws -> Target {
         let given = TargetOption.allCases.filter { command.has($0.rawValue) }
         guard given.count == 1 else {
-            throw .badValue(
+            throw CommandLineError.badValue(
                 option: "the target", value: given.map { "--" + $0.rawValue }.joined(separator: " "),
-                reason: "use one of --to-earliest, --to-latest, --to-offset, --to-time and --shift-by"
-            )
+                reason: "use one of "
+                    + TargetOption.allCases.map { "--" + $0.rawValue }.joined(separator: ", "))
         }
         switch given[0] {
-        case .earliest: return .earliest
-        case .latest: return .latest
-        case .offset: return .offset(Offset(Int64(command.integer("to-offset"))))
-        case .time: return .time(MomentOption.timestamp(command, "to-time") ?? Timestamp(0))
+        case .earliest: return .log(.earliest)
+        case .latest: return .log(.latest)
+        case .offset: return .log(.offset(Offset(Int64(command.integer("to-offset")))))
+        case .time: return .log(.time(MomentOption.timestamp(command, "to-time") ?? Timestamp(0)))
         case .shift:
             let text = command.text("shift-by")
             guard let count = Int64(text) else {
-                throw .badValue(option: "--shift-by", value: text, reason: "use a number of records")
+                throw CommandLineError.badValue(
+                    option: "--shift-by", value: text, reason: "use a number of records")
             }
-            return .shift(count)
+            return .log(.shift(count))
+        case .current: return .current
+        case .file:
+            return .file(try OffsetFile(path: command.text("from-file"), group: command.arguments.first))
         }
     }
 
     /// - Returns: whether the offsets of all partitions could be changed.
     func run() async throws -> Bool {
+        var problems: [String] = []
+        var plans: [OffsetPlan] = []
+        // All groups are planned first, so that an error in one changes none.
+        for group in groups { plans.append(try await plan(group, &problems)) }
+        if case .file(let file) = target, plans.allSatisfy(\.positions.isEmpty) {
+            let whose = command.arguments.first.map { "group \($0) and " } ?? ""
+            throw CommandFailure("\(file.name) has no offsets for \(whose)\(choice)")
+        }
+        guard executes else {
+            try show(plans.flatMap { plan in plan.positions.map { ($0, plan.stored[$0.partition]) } })
+            for problem in problems { Terminal.complain(problem) }
+            return problems.isEmpty
+        }
+        try await OffsetUndo(command).around(plans) {
+            var done: [Change] = []
+            for plan in plans {
+                let failures = try await plan.apply(Admin(client, command))
+                problems += failures.keys.inOrder().compactMap { failures[$0].map { "\($0)" } }
+                done += plan.positions.filter { failures[$0.partition] == nil }
+                    .map { ($0, plan.stored[$0.partition]) }
+            }
+            try show(done)
+            for problem in problems { Terminal.complain(problem) }
+            return !done.isEmpty
+        }
+        return problems.isEmpty
+    }
+
+    // MARK: Planning
+
+    private func plan(_ group: String, _ problems: inout [String]) async throws -> OffsetPlan {
         let admin = Admin(client, command)
         let described = try await admin.describeGroup(group)
-        guard described.members.isEmpty else {
+        // The offsets of a running group can be saved.
+        let onlyReads = command.flag("to-current") && !executes
+        guard described.members.isEmpty || onlyReads else {
             let count = counted(described.members.count, "member")
             throw CommandFailure(
                 "group \(group) has \(count), which would overwrite the offsets; stop them first")
         }
         let isShareGroup = described.isShareGroup || command.flag("share")
-        let stored = try await admin.offsets(of: group, isShareGroup: isShareGroup)
-        let all = try await partitions(stored.keys.filter(choice.contains))
-        if all.isEmpty {
-            throw CommandFailure(
-                "group \(group) has no committed offsets for \(choice); name a topic with --topic")
+        var plan = try await OffsetPlan(group: group, isShareGroup: isShareGroup, admin)
+        switch target {
+        case .file(let file):
+            for warning in try await plan.take(file, only: choice, isExact: command.flag("exact"), client) {
+                Terminal.complain("warning: \(warning)")
+            }
+        case .current:
+            let partitions = try await partitions(of: plan, admin, &problems)
+            for partition in partitions { plan.move(partition, to: plan.stored[partition]) }
+            // As with Kafka's tool, a partition without an offset gets its end.
+            let others = partitions.filter { plan.stored[$0] == nil }
+            if !others.isEmpty { try await move(others, to: .latest, &plan, &problems) }
+        case .log(let target):
+            try await move(try await partitions(of: plan, admin, &problems), to: target, &plan, &problems)
         }
+        return plan
+    }
+
+    private func move(
+        _ partitions: [TopicPartition], to target: OffsetResetTarget, _ plan: inout OffsetPlan,
+        _ problems: inout [String]
+    ) async throws {
         var unavailable = Unavailable()
-        let found = try await ExistingPartitions(all, admin)
-        let changes = try await client.planReset(of: found.existing, to: target, from: stored, &unavailable)
-        let executes = command.flag("execute") && !command.isDryRun
-        var results: [TopicPartition: Result<Void, ClientError>] = [:]
-        if executes && !changes.isEmpty {
-            let offsets = changes.map { ($0.partition, GroupOffset(offset: $0.to)) }
-            results = try await admin.setOffsets(
-                of: group, isShareGroup: isShareGroup,
-                Dictionary(offsets, uniquingKeysWith: { first, _ in first }))
+        for change in try await client.planReset(of: partitions, to: target, from: plan.stored, &unavailable)
+        {
+            plan.move(change.partition, to: GroupOffset(offset: change.to))
         }
-        for partition in found.deleted {
-            Terminal.complain("\(partition) does not exist any more; its offset stays as it is")
-        }
-        var isClean = unavailable.isEmpty && found.deleted.isEmpty
-        for change in changes {
-            guard case .failure(let error) = results[change.partition] else { continue }
-            Terminal.complain("\(error)")
-            isClean = false
-        }
-        try show(changes.filter { !executes || Self.isDone(results[$0.partition]) }, executes)
-        try output.flush()
-        unavailable.complain()
-        return isClean
+        problems += unavailable.lines
     }
 
-    private static func isDone(_ result: Result<Void, ClientError>?) -> Bool {
-        if case .success = result { true } else { false }
-    }
-
-    /// - Parameter stored: chosen partitions with a committed offset.
-    private func partitions(_ stored: [TopicPartition]) async throws -> [TopicPartition] {
-        var partitions = Set(stored)
+    /// The chosen partitions that exist.
+    private func partitions(of plan: OffsetPlan, _ admin: Admin, _ problems: inout [String]) async throws
+        -> [TopicPartition]
+    {
+        var partitions = Set(plan.stored.keys.filter(choice.contains))
         for (name, numbers) in choice.topics {
             // Named topics include partitions without a committed offset.
             let topic = try await client.topic(name)
@@ -111,28 +163,45 @@ struct OffsetReset {
                 partitions.insert(TopicPartition(topic: name, partition: partition.partition))
             }
         }
-        return partitions.inOrder()
+        if partitions.isEmpty {
+            throw CommandFailure(
+                "group \(plan.group) has no committed offsets for \(choice); name a topic with --topic")
+        }
+        let found = try await ExistingPartitions(partitions.inOrder(), admin)
+        problems += found.deleted.map { "\($0) does not exist any more; its offset stays as it is" }
+        return found.existing
     }
 
-    private func show(_ changes: [PlannedOffset], _ isDone: Bool) throws {
-        if command.flag("json") {
-            for change in changes {
+    // MARK: Output
+
+    private typealias Change = (to: GroupPosition, from: GroupOffset?)
+
+    private func show(_ changes: [Change]) throws {
+        let namesGroups = command.arguments.isEmpty
+        if command.flag("export") {
+            try output.write(Array(OffsetFile.exported(changes.map(\.to), namesGroups: namesGroups).utf8))
+        } else if command.flag("json") {
+            for (to, from) in changes {
                 try output.json { json in
-                    json.field("group", group)
-                    json.field("topic", change.partition.topic)
-                    json.field("partition", change.partition.partition)
-                    json.field("from", change.from?.rawValue)
-                    json.field("to", change.to.rawValue)
-                    json.field("executed", isDone)
+                    json.field("group", to.group)
+                    json.field("topic", to.partition.topic)
+                    json.field("partition", to.partition.partition)
+                    json.field("from", from?.offset.rawValue)
+                    json.field("to", to.offset?.offset.rawValue)
+                    json.field("executed", executes)
                 }
             }
-            return
+        } else {
+            var table = TextTable(
+                columns: (namesGroups ? [("group", .left)] : [])
+                    + [("partition", .left), ("from", .right), ("to", .right)])
+            for (to, from) in changes {
+                let offsets = [from, to.offset].map { $0.map { "\($0.offset)" } ?? "-" }
+                table.append((namesGroups ? [to.group] : []) + ["\(to.partition)"] + offsets)
+            }
+            try output.write(Array(table.shown.utf8))
+            if !executes { try output.line("nothing was changed; add --execute to change the offsets") }
         }
-        var table = TextTable(columns: [("partition", .left), ("from", .right), ("to", .right)])
-        for change in changes {
-            table.append(["\(change.partition)", change.from.map { "\($0)" } ?? "-", "\(change.to)"])
-        }
-        try output.write(Array(table.shown.utf8))
-        if !isDone { try output.line("nothing was changed; add --execute to change the offsets") }
+        try output.flush()
     }
 }

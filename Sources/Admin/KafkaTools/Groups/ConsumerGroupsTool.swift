@@ -22,14 +22,10 @@ struct ConsumerGroupsTool {
         name: "kafka-consumer-groups", equivalent: "dmq group",
         syntax: ToolSyntax(
             flags: actions + GroupReset.targetFlags + [
-                "all-groups", "all-topics", "members", "offsets", "verbose", "dry-run", "execute",
+                "all-groups", "all-topics", "members", "offsets", "verbose", "dry-run", "execute", "export",
             ],
             values: ToolConnection.options + GroupReset.targetValues + ["group", "topic", "timeout"],
-            optionalValues: ["state", "type"],
-            refused: [
-                "export": "use dmq group reset-offsets --json",
-                "from-file": "use --topic TOPIC:PARTITION --to-offset OFFSET for each line",
-            ]),
+            optionalValues: ["state", "type"]),
         report: { error in
             let reason = ToolOutput.explanation(of: error)
             try? printError("Executing consumer group command failed due to \(reason)")
@@ -43,6 +39,14 @@ struct ConsumerGroupsTool {
         do { return try PartitionChoice(arguments.texts("topic")) } catch {
             throw ToolError.usage("\(error)")
         }
+    }
+
+    /// The undo is a command of dmq, because Kafka's files cannot say that there was no offset.
+    static func undo(_ arguments: ToolArguments) throws -> OffsetUndo {
+        let servers = try ToolConnection(arguments).configuration.bootstrapServers.joined(separator: ",")
+        return OffsetUndo(
+            connection: ["--bootstrap=\(servers)"]
+                + arguments.texts("command-config").map { "--command-config=\($0)" })
     }
 
     private static func run(_ arguments: ToolArguments) async throws {
@@ -98,9 +102,17 @@ struct ConsumerGroupsTool {
     }
 
     private func delete() async throws {
+        let groups = try await chosenGroups()
+        try await Self.undo(arguments).aroundRemoval(from: groups, client) {
+            try await !delete(groups).isEmpty
+        }
+    }
+
+    /// - Returns: the groups that were deleted.
+    private func delete(_ groups: [String]) async throws -> [String] {
         var deleted: [String] = []
         var failures: [String] = []
-        for group in try await chosenGroups() {
+        for group in groups {
             do {
                 try await admin.deleteGroup(group)
                 deleted.append(group)
@@ -111,18 +123,28 @@ struct ConsumerGroupsTool {
         }
         let names = "'\(deleted.joined(separator: "', '"))'"
         if failures.isEmpty {
-            return try ToolOutput.line("Deletion of requested consumer groups (\(names)) was successful.")
+            try ToolOutput.line("Deletion of requested consumer groups (\(names)) was successful.")
+            return deleted
         }
         try Self.printError("Deletion of some consumer groups failed:")
         try ToolOutput.lines(failures)
         if !deleted.isEmpty {
             try ToolOutput.lines(["", "These consumer groups were deleted successfully: \(names)"])
         }
+        return deleted
     }
 
     private func deleteOffsets() async throws {
         let group = try arguments.required("group")
-        let partitions = try await Self.partitionChoice(arguments).partitions(client)
+        let choice = try Self.partitionChoice(arguments)
+        let partitions = try await choice.partitions(client)
+        try await Self.undo(arguments).aroundRemoval(from: [group], only: choice, client) {
+            try await deleteOffsets(partitions, of: group)
+        }
+    }
+
+    /// - Returns: whether any offset was deleted.
+    private func deleteOffsets(_ partitions: [TopicPartition], of group: String) async throws -> Bool {
         var errors: [TopicPartition: String] = [:]
         for case (let partition, .failure(let error)) in try await admin.deleteGroupOffsets(
             of: group, partitions)
@@ -140,6 +162,7 @@ struct ConsumerGroupsTool {
             [""]
                 + ToolOutput.table(
                     [("TOPIC", .fixed(30)), ("PARTITION", .fixed(15)), ("STATUS", .fixed(15))], rows))
+        return errors.count < partitions.count
     }
 }
 

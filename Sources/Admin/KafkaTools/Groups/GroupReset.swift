@@ -10,20 +10,28 @@ import TextFormats
 /// `kafka-consumer-groups --reset-offsets`.
 struct GroupReset {
     static let targetFlags = ["to-earliest", "to-latest", "to-current"]
-    static let targetValues = ["to-offset", "shift-by", "to-datetime", "by-duration"]
+    static let targetValues = ["to-offset", "shift-by", "to-datetime", "by-duration", "from-file"]
 
     private let arguments: ToolArguments
     private let client: Client
     private let choice: PartitionChoice
     private let target: OffsetResetTarget
+    /// Takes the place of `choice` and `target`.
+    private let file: OffsetFile?
 
     init(_ arguments: ToolArguments, _ client: Client) throws {
         try arguments.forbid("execute", with: ["dry-run"])
-        try arguments.allow("reset-offsets", onlyWith: ["topic", "all-topics"])
+        try arguments.allow("reset-offsets", onlyWith: ["topic", "all-topics", "from-file"])
         self.arguments = arguments
         self.client = client
         choice = try ConsumerGroupsTool.partitionChoice(arguments)
         target = try Self.target(arguments)
+        let groups = arguments.texts("group")
+        file = try arguments.text("from-file").map { path in
+            do { return try OffsetFile(path: path, group: groups.count == 1 ? groups[0] : nil) } catch {
+                throw ToolError.usage("\(error)")
+            }
+        }
     }
 
     private static func target(_ arguments: ToolArguments) throws -> OffsetResetTarget {
@@ -63,34 +71,71 @@ struct GroupReset {
         if !arguments.has("execute"), !arguments.has("dry-run") {
             ToolOutput.warn("WARN: nothing is changed without --execute")
         }
-        var rows: [[String]] = []
+        var plans: [OffsetPlan] = []
+        // All groups are planned first, so that a wrong line of a file changes none.
         for group in groups {
             let state = try await Admin(client).describeGroup(group).state
             guard state == "Empty" || state == "Dead" else {
-                try ConsumerGroupsTool.printError(
-                    "Assignments can only be reset if the group '\(group)' is inactive, "
+                try remark(
+                    "Error: Assignments can only be reset if the group '\(group)' is inactive, "
                         + "but the current state is \(state).")
                 continue
             }
-            let offsets = try await newOffsets(of: group)
-            if arguments.has("execute"), !offsets.isEmpty {
-                let commits = Dictionary(offsets) { $1 }.mapValues { GroupOffset(offset: $0) }
-                for result in try await Admin(client).setGroupOffsets(of: group, commits).values {
-                    try result.get()
-                }
+            plans.append(try await plan(group))
+        }
+        guard arguments.has("execute") else { return try show(plans, hasGroups: !groups.isEmpty) }
+        try await ConsumerGroupsTool.undo(arguments).around(plans) {
+            for plan in plans {
+                if let failure = try await plan.apply(Admin(client)).values.first { throw failure }
             }
-            rows += offsets.map { [group, $0.topic, "\($0.partition)", "\($1)"] }
+            try show(plans, hasGroups: !groups.isEmpty)
+            return true
+        }
+    }
+
+    /// Kafka's tool prints these on the standard output even with `--export`, and so spoils the file.
+    private func remark(_ line: String) throws {
+        if arguments.has("export") { ToolOutput.warn(line) } else { try ToolOutput.lines(["", line]) }
+    }
+
+    private func show(_ plans: [OffsetPlan], hasGroups: Bool) throws {
+        let positions = plans.flatMap(\.positions)
+        if arguments.has("export") {
+            let text = OffsetFile.exported(positions, namesGroups: arguments.texts("group").count != 1)
+            return try StandardStream.output.write(text + "\n")
+        }
+        let rows = positions.map { position in
+            let offset = position.offset.map { "\($0.offset)" } ?? "-"
+            return [position.group, position.partition.topic, "\(position.partition.partition)", offset]
         }
         let table = ToolOutput.table(
             [
                 ("GROUP", .fixed(30)), ("TOPIC", .fixed(30)), ("PARTITION", .fixed(10)),
                 ("NEW-OFFSET", .fixed(15)),
             ], rows)
-        try ToolOutput.lines([""] + (groups.isEmpty ? [] : table))
+        try ToolOutput.lines([""] + (hasGroups ? table : []))
     }
 
-    private func newOffsets(of group: String) async throws -> [(TopicPartition, Offset)] {
-        let stored = try await Admin(client).groupOffsets(of: group)
+    private func plan(_ group: String) async throws -> OffsetPlan {
+        var plan = try await OffsetPlan(group: group, isShareGroup: false, Admin(client))
+        guard let file else {
+            for (partition, offset) in try await newOffsets(from: plan.stored) {
+                plan.move(partition, to: GroupOffset(offset: offset))
+            }
+            return plan
+        }
+        do {
+            for line in try await plan.take(file, isExact: false, client) { ToolOutput.warn("WARN \(line)") }
+        } catch let failure as CommandFailure {
+            throw ToolError.usage(failure.description)
+        }
+        if plan.positions.isEmpty { try remark("Error: No reset plan for group \(group) found") }
+        return plan
+    }
+
+    private func newOffsets(from stored: [TopicPartition: GroupOffset]) async throws
+        -> [(TopicPartition, Offset)]
+    {
         let partitions =
             arguments.has("all-topics")
             ? try await ExistingPartitions(stored.keys.inOrder(), Admin(client)).existing
@@ -103,7 +148,7 @@ struct GroupReset {
         if let reason = unavailable.lines.first { throw ToolError.failed(reason) }
         for change in plan where change.isAtEnd && target.lookupTimestamp != nil {
             let name = "Partition \(change.partition.partition) from topic \(change.partition.topic)"
-            try ToolOutput.lines(["", "Warn: \(name) is empty. Falling back to latest known offset."])
+            try remark("Warn: \(name) is empty. Falling back to latest known offset.")
         }
         return plan.map { ($0.partition, arguments.has("to-current") ? $0.from ?? $0.to : $0.to) }
     }
