@@ -213,6 +213,7 @@ let layers: [[Target]] = [
                 "ClusterMetadata", "ClusterRules", "RaftConsensus",
             ]),
         library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+        library("NodeReport", ["Base", "Names", "TextFormats", "SystemIO", "KafkaProtocol"]),
         library("Balancing", ["Base", "Names", "RecordFormat"])),
 
     // Schemas, queues, groups, transactions and mirrors, as state machines without I/O.
@@ -304,6 +305,7 @@ let layers: [[Target]] = [
         library(
             "BrokerIntegrity",
             [
+                "NodeReport",
                 "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
                 "LogStorage", "Mirror", "Names", "NodeLinks", "RaftController", "RecordFormat", "Replication",
                 "Security", "Settings", "SystemIO", "Transport",
@@ -415,6 +417,7 @@ let layers: [[Target]] = [
         library(
             "AdminCommands",
             [
+                "NodeReport",
                 "AdminViews", "Base", "CConsole", "ClusterBackup", "ClusterExport", "ClusterMetadata",
                 "ClusterRules",
                 "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Mirror",

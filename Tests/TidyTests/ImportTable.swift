@@ -81,6 +81,7 @@ let moduleRules: [ModuleRule] = [
             "WebClient", "COpenSSL",
             "CExpat",
         ]),
+    ModuleRule("NodeReport", level: 3, ["Base", "Names", "TextFormats", "SystemIO", "KafkaProtocol"]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
         "ClusterTools", level: 5,
@@ -173,6 +174,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "BrokerIntegrity", level: 8,
         [
+            "NodeReport",
             "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "ClusterRules", "KafkaProtocol",
             "LogStorage", "Mirror", "Names", "NodeLinks", "RaftController", "RecordFormat", "Replication",
             "Security", "Settings", "SystemIO", "Transport",
@@ -257,6 +259,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "AdminCommands", level: 8,
         [
+            "NodeReport",
             "AdminViews", "Base", "CConsole", "ClusterBackup", "ClusterExport", "ClusterMetadata",
             "ClusterRules",
             "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Mirror",

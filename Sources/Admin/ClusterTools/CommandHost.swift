@@ -18,7 +18,7 @@ public struct CommandHost: Sendable {
         Pause().wait(nanoseconds: .nanoseconds(milliseconds: $0))
     }
     /// Takes the place of the standard output and the standard error.
-    var capture: (@Sendable (StandardStream, [UInt8]) -> Void)?
+    public var capture: (@Sendable (StandardStream, [UInt8]) -> Void)?
 
     /// Waits between two looks at the cluster.
     public static func pause(milliseconds: some BinaryInteger) async {

@@ -59,6 +59,8 @@ package struct AddressCheck {
 final class AddressWatch: Sendable {
     private let check = Locked<Task<Void, Never>?>(nil)
     private let admin: Admin
+    /// Gets the warning, although the client's thread may start the check.
+    private let host = CommandHost.current
 
     init(_ client: Client) {
         admin = Admin(client)
@@ -67,9 +69,12 @@ final class AddressWatch: Sendable {
 
     /// Does nothing if the check has been started before.
     func startCheck() {
-        let (admin, executor) = (admin, CommandHost.current.executor)
+        let (admin, host) = (admin, host)
         check.withLock { task in
-            if task == nil { task = Task(executorPreference: executor) { await Self.warn(admin) } }
+            if task != nil { return }
+            task = Task(executorPreference: host.executor) {
+                await CommandHost.$current.withValue(host) { await Self.warn(admin) }
+            }
         }
     }
 

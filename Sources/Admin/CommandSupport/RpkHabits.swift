@@ -15,7 +15,8 @@ public enum RpkHabits {
     ]
 
     private static let commands = [
-        "group seek": "group reset-offsets GROUP --execute with --to-earliest, --to-latest or --to-time",
+        "group seek": "group reset-offsets GROUP --execute with --to-earliest, --to-time or --from-file",
+        "debug bundle": "cluster bundle",
         "group offset-delete": "group delete-offsets",
         "topic add-partitions": "topic alter TOPIC --partitions TOTAL",
         "topic alter-config": "topic alter TOPIC --config KEY=VALUE",

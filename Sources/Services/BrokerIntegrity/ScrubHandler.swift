@@ -3,6 +3,7 @@ internal import BrokerCore
 internal import BrokerMetrics
 internal import KafkaProtocol
 internal import LogStorage
+internal import NodeReport
 internal import RaftController
 internal import RecordFormat
 internal import Security
@@ -15,6 +16,11 @@ enum ScrubHandler {
         // Nodes pass the request on under their own identity, which may have only ClusterAction.
         ServedAPI(0...0, .cluster(.clusterAction).or(.cluster(.describe)), .duringStart) {
             (request: ScrubRequest, context) in
+            if let question = NodeQuestion(in: request),
+                (question.node ?? context.core.nodeID) == context.core.nodeID
+            {
+                return NodeReporter.answer(question.subject, context)
+            }
             guard context.broker.hasBegun else { return describeStart(request, context) }
             switch ScrubOperation(rawValue: request.operation) {
             case .describe: StrayWatch.afterNewLosses(on: context.broker) { describe(request, context) }

@@ -3,10 +3,11 @@ internal import BrokerCore
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import NodeLinks
+internal import NodeReport
 internal import RaftController
 
-/// Passes a Scrub request on to all other brokers and voters. A node does this for the client, because
-/// clients cannot reach the voters that are no brokers.
+/// Passes a Scrub request on to all other brokers and voters, or to the node that its `NodeQuestion` names. A
+/// node does this for the client, because clients cannot reach the voters that are no brokers.
 enum ScrubRelay {
     /// A fenced broker may well be silent, and must not use up the time for the others.
     private static let fencedMilliseconds: Int64 = 700
@@ -18,9 +19,10 @@ enum ScrubRelay {
         done: @escaping ([ScrubResponse.Node]) -> Void
     ) {
         let core = member.core
+        let question = NodeQuestion(in: original)
         let ids = Set(core.metadata.brokers.sorted.map(\.id)).union(member.controller.voterIDs)
-            .subtracting([core.nodeID]).sorted()
-        let request = ScrubRequest(operation: original.operation)
+            .subtracting([core.nodeID]).filter { $0 == (question?.node ?? $0) }.sorted()
+        let request = question?.request(isRelayed: false) ?? ScrubRequest(operation: original.operation)
         let gathering = GatheredAnswers<ScrubResponse.Node>(count: ids.count, done)
         for (number, id) in ids.enumerated() {
             let isFenced = core.metadata.brokers[id]?.isFenced == true
@@ -28,7 +30,7 @@ enum ScrubRelay {
             let record = { (result: Result<Answer<ScrubResponse>, LinkError>) in
                 let found = entry(of: id, result)
                 gathering.recordAnswer(
-                    isFenced
+                    isFenced && question == nil
                         ? .init(nodeID: id, errorCode: .brokerNotAvailable, findings: found.findings) : found,
                     number)
             }

@@ -13,6 +13,7 @@ import SystemIO
 enum ClusterCommand {
     private enum Action: String, CommandAction {
         case info, format, export, health, scrub, balance, traffic, quorum, adopt, detach, features
+        case bundle
         case addController = "add-controller"
         case removeController = "remove-controller"
         case recoverQuorum = "recover-quorum"
@@ -35,6 +36,8 @@ enum ClusterCommand {
                 try await ClientOptions.withOutput(command) { client, _ in
                     try await ExportRun(command, client).run()
                 }
+            case .bundle:
+                try await bundle(command, Self.command(format, recoverQuorum, adopt, detach))
             case .health:
                 try await ClientOptions.withClient(command, watchesAddresses: false) {
                     try await ClusterHealth.run(command, $0)
@@ -69,6 +72,7 @@ enum ClusterCommand {
             examples: [
                 CommandExample("dmq cluster health && echo fine", "exit status 1 if there is a problem")
             ]),
+        BundleRun.description,
         ScrubRun.description,
         BalanceRun.description,
         TrafficRun.description,
@@ -116,6 +120,13 @@ enum ClusterCommand {
         try await ClientOptions.withOutput(command) { client, output in
             try await body(command, Admin(client, command), output)
             return true
+        }
+    }
+
+    private static func bundle(_ command: ParsedCommand, _ cluster: Subcommand) async throws -> Int32 {
+        let bundle = try BundleRun(command, cluster: cluster)
+        return try await ClientOptions.withClient(command, watchesAddresses: false) {
+            try await bundle.run($0)
         }
     }
 

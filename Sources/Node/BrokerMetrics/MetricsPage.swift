@@ -1,12 +1,14 @@
-internal import Base
-internal import Broker
+package import Base
+package import BrokerCore
 
 /// Prometheus' text format, version 0.0.4. Written as bytes: a page may have twenty thousand samples.
-struct MetricsPage: MetricWriter {
-    private(set) var bytes: [UInt8] = []
+package struct MetricsPage: MetricWriter {
+    package private(set) var bytes: [UInt8] = []
     private var name = ""
 
-    mutating func begin(_ family: MetricFamily) {
+    package init() {}
+
+    package mutating func begin(_ family: MetricFamily) {
         name = family.name.description
         append("# HELP ")
         append(family.name)
@@ -19,7 +21,7 @@ struct MetricsPage: MetricWriter {
         append("\n")
     }
 
-    mutating func sample(_ labels: [MetricLabel], _ value: Int) {
+    package mutating func sample(_ labels: [MetricLabel], _ value: Int) {
         append(name)
         append(labels)
         append(" ")
@@ -27,7 +29,7 @@ struct MetricsPage: MetricWriter {
         append("\n")
     }
 
-    mutating func sample(_ labels: [MetricLabel], _ value: Double) {
+    package mutating func sample(_ labels: [MetricLabel], _ value: Double) {
         append(name)
         append(labels)
         append(" ")
@@ -35,7 +37,9 @@ struct MetricsPage: MetricWriter {
         append("\n")
     }
 
-    mutating func sample(_ labels: [MetricLabel], _ histogram: HistogramTable.Histogram, scale: Double) {
+    package mutating func sample(
+        _ labels: [MetricLabel], _ histogram: HistogramTable.Histogram, scale: Double
+    ) {
         var count = 0
         for (index, inBucket) in histogram.counts.enumerated() {
             count += inBucket
