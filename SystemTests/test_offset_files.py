@@ -249,8 +249,8 @@ def test_files_are_exchanged_with_the_tool_of_kafka(system, site, request):
         tool = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
         options = ["--bootstrap-server", site.address, "--timeout", PATIENCE_SECONDS * 1000]
         command = kafka.command(tool, *options, "--reset-offsets", *words)
-        command[1:1] = ["-Dlog4j2.level=OFF"]
-        return site.run(["env", "LC_ALL=C.UTF-8", *(str(one) for one in command if "=INFO" not in str(one))])
+        # Its log would go to the standard output, between the offsets.
+        return site.run(["env", "LC_ALL=C.UTF-8", *(str(one).replace("=INFO", "=OFF") for one in command)])
 
     def own(*words):
         options = ["--bootstrap-server", site.address, "--reset-offsets"]
