@@ -108,6 +108,9 @@ def test_other_brokers_lead_while_a_lane_is_stalled(system, lane):
             assert all(map(leaders_told, connections[4:]))
         with following("lane-stalled", Address(system, address)) as step:
             assert step.found["nodes"] == [3] and f"lane {lane} " in step.found["cause"]
+            # The other nodes know of the stall too, but it is not theirs.
+            for node in (1, 2):
+                wait_for("its metrics", lambda node=node: "dmq_build_info" in cluster.metrics_page(node))
             stall.close()
     wait_for("the end", lambda: "lane runs again" in cluster.log(3))
     wait_for("the leaders to return", lambda: count_led() > 0)

@@ -9,7 +9,7 @@ extension BrokerNode {
     public func status() -> NodeStatus? { lanes.status() }
 
     /// The finding about this node's stalled lanes, for which `status` would wait. On any thread.
-    public var stall: Finding? { lanes.first.core.findings.all.first { $0.code == .laneStalled } }
+    public var stall: Finding? { lanes.stall }
 
     /// The controller's part of `status`, without asking the other lanes.
     public func controllerStatus() -> ControllerStatus? {

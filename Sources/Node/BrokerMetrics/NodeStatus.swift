@@ -1,5 +1,6 @@
 internal import Base
 public import BrokerCore
+package import ClusterRules
 public import LogStorage
 internal import RaftController
 public import Transport
@@ -28,6 +29,11 @@ public struct LaneStatus: Sendable {
 }
 
 extension BrokerLanes {
+    /// See `BrokerNode.stall`. The findings also have the stalls that peers have told of.
+    package var stall: Finding? {
+        first.core.findings.all.first { $0.code == .laneStalled && $0.nodes == [first.core.nodeID] }
+    }
+
     /// See `BrokerNode.status`.
     package func status() -> NodeStatus? {
         BlockingCall.wait { done in

@@ -29,7 +29,7 @@ enum NodeReporter {
             respond(on: machineThread, context) { [facts] in .report(facts.json()) }
         case .metrics:
             guard broker.hasBegun else { return respond(.failure("the node is starting"), context) }
-            if let stall = node.first.core.findings.all.first(where: { $0.code == .laneStalled }) {
+            if let stall = node.stall {
                 return respond(.failure(stall.text), context)
             }
             respond(on: metricsThread, context) {
