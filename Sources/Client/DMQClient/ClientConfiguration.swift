@@ -60,6 +60,9 @@ public struct ClientConfiguration: Sendable {
     /// Whether requests are repeated when their broker has answered nothing for `unavailableMilliseconds`.
     /// For commands, whose time for all attempts is no longer than the time-out of one.
     @_spi(Commands) public var leavesSilentBrokers = false
+    /// Addresses that replace the advertised ones, by node ID. Inside a container, the address that a broker
+    /// advertises for the host's clients often leads nowhere.
+    @_spi(Commands) public var directAddresses: [Int32: NodeAddress] = [:]
     /// The first pause after a failure. It doubles with each further failure up to the longest, and varies by
     /// 20 %, so that clients do not reconnect all at once.
     public var backoffMilliseconds: Int64 = 100

@@ -20,4 +20,44 @@ extension Admin {
         }
         return racks
     }
+
+    /// The settings of several topics with one request. Each topic has its own error.
+    package func describeSettings(
+        ofTopics topics: [String]
+    ) async throws(ClientError) -> [(topic: String, entries: Result<[ConfigEntry], ClientError>)] {
+        let versions = 1...DescribeConfigsRequest.versions.upperBound
+        return try await ask(DescribeConfigsRequest(topics: topics), to: .any, versions: versions) {
+            response, broker in
+            response.results.map { found in
+                let subject = "the settings of topic \(found.resourceName)"
+                let result = outcome(.describeConfigs, broker, subject, found.errorCode, found.errorMessage)
+                return (found.resourceName, result.map { found.configs.map { ConfigEntry($0) } })
+            }
+        }
+    }
+
+    /// Changes the settings of several topics with one request, which needs Kafka 2.3.
+    /// - Returns: the topics whose changes were refused.
+    package func alterSettings(
+        ofTopics topics: [(topic: String, changes: [(name: String, change: ConfigChange)])],
+        onlyValidates: Bool
+    ) async throws(ClientError) -> [(topic: String, error: ClientError)] {
+        let request = IncrementalAlterConfigsRequest(
+            resources: topics.map { topic, changes in
+                IncrementalAlterConfigsRequest.AlterConfigsResource(
+                    resourceType: ConfigResource.topic(topic).kind, resourceName: topic,
+                    configs: changes.map { name, change in
+                        IncrementalAlterConfigsRequest.AlterableConfig(
+                            name: name, configOperation: change.number, value: change.value)
+                    })
+            }, validateOnly: onlyValidates)
+        return try await ask(request, to: .any) { response, broker in
+            response.responses.compactMap { found in
+                let subject = "settings of topic \(found.resourceName)"
+                return Self.failure(
+                    .incrementalAlterConfigs, broker, subject, found.errorCode, found.errorMessage
+                ).map { (found.resourceName, $0) }
+            }
+        }
+    }
 }

@@ -65,7 +65,8 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
         case .success(let answer):
             let body = answer.body
             if let port = UInt16(exactly: body.port), port > 0, !body.host.isEmpty {
-                found = .success(connection(to: NodeAddress(host: body.host, port: port)))
+                let direct = core.configuration.directAddresses[body.nodeID]
+                found = .success(connection(to: direct ?? NodeAddress(host: body.host, port: port)))
             } else {
                 found = .failure(
                     .malformed(

@@ -200,7 +200,9 @@ final class MetadataCache {
         racks = [:]
         for broker in response.brokers {
             guard let port = UInt16(exactly: broker.port) else { continue }
-            brokers[broker.nodeID] = NodeAddress(host: broker.host, port: port)
+            brokers[broker.nodeID] =
+                core.configuration.directAddresses[broker.nodeID]
+                ?? NodeAddress(host: broker.host, port: port)
             racks[broker.nodeID] = broker.rack
         }
         controllerID = response.controllerID >= 0 ? response.controllerID : nil
