@@ -47,7 +47,7 @@ func optional(_ name: String) -> Target.Dependency {
 
 /// Modules that release builds do not optimize, because they handle no records and serve no requests.
 /// docs/decisions/0087-one-optimized-build.md has the rule and the measurements.
-let unoptimizedModules: Set = ["AdminCommands"]
+let unoptimizedModules: Set = ["AdminCommands", "ClusterDefinition"]
 
 /// Without the second flag, another process would check all declarations and expand all macros again.
 let unoptimized: [SwiftSetting] = [
@@ -150,6 +150,7 @@ let layers: [[Target]] = [
         library("SystemIO", ["Base", optional("CLiburing"), "CLinux", "COpenSSL", "CShims"]),
         library("Settings", ["Base", "TextFormats", "SystemIO"]),
         library("CommandLineKit", ["Base", "TextFormats"]),
+        library("YAMLFormat", ["Base", "CYAML", "Names", "TextFormats"]),
         library("WebClient", ["CCurl"]),
         library("KerberosLibrary", ["Base", "CKerberos"]),
         library("SchemaFormat", ["Base", "Names", "TextFormats"]),
@@ -415,9 +416,17 @@ let layers: [[Target]] = [
                 "SystemIO", "TextFormats",
             ]),
         library(
+            "ClusterDefinition",
+            [
+                "Base", "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient",
+                "KafkaProtocol", "Names", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+                "YAMLFormat",
+            ]),
+        library(
             "AdminCommands",
             [
                 "NodeReport",
+                "ClusterDefinition",
                 "AdminViews", "Base", "CConsole", "ClusterBackup", "ClusterExport", "ClusterMetadata",
                 "ClusterRules",
                 "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Mirror",
@@ -445,6 +454,7 @@ let layers: [[Target]] = [
         library(
             "DMQProgram",
             [
+                "ClusterDefinition",
                 "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools",
                 "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "KafkaTools", "Names",
                 "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats", "Transport",
@@ -462,8 +472,8 @@ let layers: [[Target]] = [
         library(
             "LoadGenerator",
             [
-                "Base", "CYAML", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
-                "RecordFormat", "SystemIO", "TextFormats",
+                "Base", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
+                "RecordFormat", "SystemIO", "TextFormats", "YAMLFormat",
             ]),
         executable("dmq-dump-log", ["DumpLogProgram", "SystemIO"]),
         library(

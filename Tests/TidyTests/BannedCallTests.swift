@@ -109,10 +109,11 @@ let bannedCalls: [BannedCall] = [
         in: { inSources($0) && $0.name != "Invariant.swift" }),
     BannedCall(
         ["Unsafe"], /\bUnsafe(?:Mutable)?(?:Raw)?(?:Buffer)?Pointer\b|\bwithUnsafe\w+/,
-        "use Span or RawSpan; unsafe pointers stay in SystemIO, RecordFormat, WebClient and KerberosLibrary",
+        "use Span or RawSpan; unsafe pointers stay in SystemIO, RecordFormat and the wrappers of C libraries",
         in: {
             inLibraries($0)
-                && !["SystemIO", "RecordFormat", "WebClient", "KerberosLibrary"].contains($0.target)
+                && !["SystemIO", "RecordFormat", "WebClient", "KerberosLibrary", "YAMLFormat"].contains(
+                    $0.target)
         }),
     BannedCall(
         ["package"], /\bpackage +(?:func|var|let|struct|class|enum|protocol|init|final|static)\b/,

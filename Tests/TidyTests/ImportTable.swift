@@ -46,6 +46,7 @@ let moduleRules: [ModuleRule] = [
         system: ["Glibc", "Synchronization"]),
     ModuleRule("RecordFormat", level: 1, ["Base", "Names", "CLZ4", "CZstd", "CSnappy", "CZlib", "CShims"]),
     ModuleRule("TextFormats", level: 1, ["Base", "Names"]),
+    ModuleRule("YAMLFormat", level: 2, ["Base", "CYAML", "Names", "TextFormats"]),
     ModuleRule("WebClient", level: 1, ["CCurl"]),
     ModuleRule("KerberosLibrary", level: 1, ["Base", "CKerberos"]),
     ModuleRule("CommandLineKit", level: 2, ["Base", "TextFormats"]),
@@ -257,9 +258,17 @@ let moduleRules: [ModuleRule] = [
             "TextFormats",
         ]),
     ModuleRule(
+        "ClusterDefinition", level: 7,
+        [
+            "Base", "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient",
+            "KafkaProtocol", "Names", "RecordFormat", "Security", "Settings", "SystemIO", "TextFormats",
+            "YAMLFormat",
+        ]),
+    ModuleRule(
         "AdminCommands", level: 8,
         [
             "NodeReport",
+            "ClusterDefinition",
             "AdminViews", "Base", "CConsole", "ClusterBackup", "ClusterExport", "ClusterMetadata",
             "ClusterRules",
             "ClusterTools", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Mirror",
@@ -283,6 +292,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "DMQProgram", level: 10,
         [
+            "ClusterDefinition",
             "AdminCommands", "AdminHTTP", "Base", "Broker", "ClusterRules", "ClusterTools", "CommandLineKit",
             "CommandSupport", "DMQClient", "KafkaProtocol", "KafkaTools", "Names", "RecordFormat", "Security",
             "Settings", "SystemIO", "TextFormats", "Transport",
@@ -313,8 +323,8 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "LoadGenerator", level: 7,
         [
-            "Base", "CYAML", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
-            "RecordFormat", "SystemIO", "TextFormats",
+            "Base", "CommandLineKit", "CommandSupport", "DMQClient", "KafkaProtocol", "Names",
+            "RecordFormat", "SystemIO", "TextFormats", "YAMLFormat",
         ],
         system: ["Glibc", "Synchronization"]),
     ModuleRule(

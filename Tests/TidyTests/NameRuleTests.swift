@@ -20,7 +20,7 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
 private let modulesWithNames = [
     "Security", "ClusterMetadata", "Coordinators", "RaftController", "AdminHTTP", "DMQClient",
     "DMQProgram", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror", "AdminViews",
-    "AdminCommands", "CommandSupport", "RecordCommands", "KafkaTools", "RecordForm",
+    "AdminCommands", "CommandSupport", "RecordCommands", "KafkaTools", "RecordForm", "ClusterDefinition",
 ]
 
 /// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.

@@ -17,6 +17,7 @@ extension Subcommand {
         [
             server, TopicCommand.command, ProduceCommand.command, ConsumeCommand.command,
             SchemaCommand.command,
+            ApplyCommand.command,
             ConfigCommand.command, ClusterCommand.command(format, recoverQuorum, adopt, detach),
             BrokerCommand.command, ClientCommand.command, TopCommand.command,
             GroupCommand.command, QueueCommand.command, QuotaCommand.command, UserCommand.command,

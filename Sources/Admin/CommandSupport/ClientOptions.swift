@@ -100,6 +100,7 @@ package enum ClientOptions {
     /// For a command that needs the properties too. Their file may be a pipe, which can be read only once.
     package static func withClient(
         _ command: ParsedCommand, of choice: ClusterChoice, watchesAddresses: Bool = true,
+        directAddresses: [Int32: NodeAddress] = [:],
         _ body: (Client) async throws -> Int32
     ) async throws -> Int32 {
         let properties = choice.properties
@@ -108,6 +109,7 @@ package enum ClientOptions {
             bootstrapServers: choice.bootstrapServers,
             clientID: (hasID ? nil : properties.clientID) ?? command.text("client-id"))
         configuration.applyTimeout(of: command)
+        configuration.directAddresses = directAddresses
         if command.flag("verbose") {
             configuration.log = Logger(component: "client", minimumLevel: .debug, sink: StandardErrorLog())
         }

@@ -1,3 +1,4 @@
+internal import ClusterDefinition
 internal import CommandLineKit
 internal import CommandSupport
 import DMQClient

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterDefinition
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport

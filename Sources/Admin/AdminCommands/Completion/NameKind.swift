@@ -1,4 +1,5 @@
 import Base
+internal import ClusterDefinition
 internal import CommandSupport
 @_spi(Commands) import DMQClient
 import Settings

@@ -71,7 +71,8 @@ struct QueueDeletion {
         return isClean
     }
 
-    private static func activity(of parts: QueueParts) -> String? {
+    /// Why the queue cannot be deleted now; nil if it is idle.
+    static func activity(of parts: QueueParts) -> String? {
         if let count = parts.group?.members.count, count > 0 {
             return "queue \(parts.name) has \(counted(count, "worker")), which must end first; "
                 + "a killed one counts until its session times out"

@@ -143,7 +143,7 @@ enum ConfigCommand {
     }
 
     /// Changes of settings can be undone, so their consequences are only warnings.
-    private static func checks(
+    static func checks(
         of changes: [(name: String, change: ConfigChange)], _ resource: ConfigTarget, _ admin: Admin
     ) async -> [ChangeCheck] {
         let survey = ChangeSurvey(admin)

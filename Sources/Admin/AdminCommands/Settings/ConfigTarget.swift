@@ -1,3 +1,4 @@
+internal import ClusterDefinition
 internal import CommandLineKit
 @_spi(Commands) import DMQClient
 import Settings

@@ -1,10 +1,10 @@
 import Base
+internal import ClusterDefinition
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
 import DMQClient
-import Settings
 internal import TextFormats
 
 /// `dmq quota`: shows and changes the quotas of clients.
@@ -14,7 +14,7 @@ enum QuotaCommand {
     }
 
     static let command = Subcommand(description: description) { (action: Action, command) in
-        let entity = try entity(command)
+        let entity = try QuotaText.entity(name: command.textIfGiven, isSet: command.flag)
         if entity.parts.isEmpty && action != .list {
             throw CommandLineError.missingOption("--user, --client or --ip", expected: "NAME")
         }
@@ -72,54 +72,11 @@ enum QuotaCommand {
 
     // MARK: The command line
 
-    private static func entity(_ command: ParsedCommand) throws(CommandLineError) -> QuotaEntity {
-        var parts: [QuotaEntity.Kind: QuotaEntity.Name] = [:]
-        for (option, kind) in [("user", .user), ("client", .clientID), ("ip", .ip)]
-            as [(String, QuotaEntity.Kind)]
-        {
-            let hasDefaults = command.flag("\(option)-defaults")
-            if let name = command.textIfGiven(option) {
-                if hasDefaults {
-                    throw .badValue(
-                        option: "--\(option)", value: name, reason: "--\(option)-defaults is given as well")
-                }
-                parts[kind] = .named(name)
-            } else if hasDefaults {
-                parts[kind] = .defaults
-            }
-        }
-        if parts[.ip] != nil, parts.count > 1 {
-            throw .badValue(
-                option: "--ip", value: command.textIfGiven("ip") ?? "defaults",
-                reason: "a quota is for an address, or for a user and client")
-        }
-        return QuotaEntity(parts)
-    }
-
     private static func changes(_ command: ParsedCommand) throws(CommandLineError) -> [String: Double?] {
         var changes: [String: Double?] = [:]
         let pairs = try SettingPairs(command.arguments, option: "quota", example: "producer_byte_rate=1MB")
-        for (text, (name, value)) in zip(command.arguments, pairs.all) {
-            guard let number = try number(value, name), number.isFinite, number > 0 else {
-                throw .badValue(
-                    option: "the quota", value: text, reason: "write a number above 0, as in \(name)=1000000")
-            }
-            changes[name] = .some(number)
-        }
+        for (name, value) in pairs.all { changes[name] = .some(try QuotaText.number(value, of: name)) }
         return changes
-    }
-
-    /// The value of a quota: bytes per second may have a unit, other quotas are plain numbers.
-    private static func number(_ value: String, _ name: String) throws(CommandLineError) -> Double? {
-        if let number = Double(value) { return number }
-        guard name.hasSuffix("_byte_rate") else {
-            return Double(value.hasSuffix("%") ? String(value.dropLast()) : value)
-        }
-        do throws(QuantityError) {
-            return Double(try SettingUnit.bytesPerSecond.read(value))
-        } catch {
-            throw .badValue(option: name, value: value, reason: "\(error)")
-        }
     }
 
     // MARK: Changes
@@ -141,7 +98,7 @@ enum QuotaCommand {
         }
         let names = changes.keys.sorted().joined(separator: ", ")
         let word = Action(command) == .remove ? "removed" : "changed"
-        try output.line("\(names) of \(name(of: entity)) \(isDryRun ? "can be " : "")\(word)")
+        try output.line("\(names) of \(QuotaText.name(of: entity)) \(isDryRun ? "can be " : "")\(word)")
     }
 
     private static func remove(
@@ -152,9 +109,9 @@ enum QuotaCommand {
         let names = command.arguments.isEmpty ? known : command.arguments
         if let missing = names.first(where: { !known.contains($0) }) {
             throw CommandFailure(
-                "\(name(of: entity)) has no quota \(missing); dmq quota list shows the quotas")
+                "\(QuotaText.name(of: entity)) has no quota \(missing); dmq quota list shows the quotas")
         }
-        if names.isEmpty { throw CommandFailure("\(name(of: entity)) has no quotas") }
+        if names.isEmpty { throw CommandFailure("\(QuotaText.name(of: entity)) has no quotas") }
         let changes = Dictionary(names.map { ($0, Double?.none) }, uniquingKeysWith: { first, _ in first })
         try await change(entity, changes, command, admin, output)
     }
@@ -165,7 +122,7 @@ enum QuotaCommand {
         _ filter: QuotaEntity, _ command: ParsedCommand, _ admin: Admin, _ output: Output
     ) async throws {
         let quotas = try await admin.describeQuotas(filter).sorted {
-            name(of: $0.entity) < name(of: $1.entity)
+            QuotaText.name(of: $0.entity) < QuotaText.name(of: $1.entity)
         }
         if command.flag("json") {
             for quota in quotas {
@@ -184,32 +141,14 @@ enum QuotaCommand {
         var table = TextTable(columns: [("for", .left), ("quota", .left), ("value", .right)])
         for quota in quotas {
             for (key, value) in quota.values.sorted(by: { $0.key < $1.key }) {
-                table.append([name(of: quota.entity), key, text(value)])
+                table.append([QuotaText.name(of: quota.entity), key, QuotaText.text(value)])
             }
         }
         try output.write(Array(table.shown.utf8))
     }
 
-    private static func text(_ value: Double) -> String {
-        Int64(exactly: value).map { "\($0)" } ?? "\(value)"
-    }
-
-    private static let kinds: [(kind: QuotaEntity.Kind, noun: String, field: String)] = [
-        (.user, "user", "user"), (.clientID, "client", "client"), (.ip, "address", "ip"),
-    ]
-
-    private static func name(of entity: QuotaEntity) -> String {
-        kinds.compactMap { kind, noun, _ in
-            switch entity.parts[kind] {
-            case .named(let name): "\(noun) \(name)"
-            case .defaults: "\(noun) defaults"
-            case nil: nil
-            }
-        }.joined(separator: ", ")
-    }
-
     private static func write(_ entity: QuotaEntity, to json: inout JSONText) {
-        for (kind, _, field) in kinds {
+        for (kind, field, _) in QuotaText.kinds {
             switch entity.parts[kind] {
             case .named(let name): json.field(field, name)
             case .defaults: json.field(field + "Defaults", true)

@@ -18,18 +18,26 @@ enum RetentionWarning {
         _ changes: [(name: String, change: ConfigChange)], of resources: [ConfigResource],
         _ command: ParsedCommand, _ client: Client
     ) async throws {
+        if try await preview(changes, of: resources, command, client) { try Confirmation.ask() }
+    }
+
+    /// - Returns: whether the user must be asked before the change.
+    static func preview(
+        _ changes: [(name: String, change: ConfigChange)], of resources: [ConfigResource],
+        _ command: ParsedCommand, _ client: Client
+    ) async throws -> Bool {
         let values: [(name: String, value: String?)] = changes.filter { RemovalPolicy.dependsOn($0.name) }.map
         {
             if case .set(let value) = $0.change { ($0.name, value) } else { ($0.name, nil) }
         }
-        if values.isEmpty { return }
+        if values.isEmpty { return false }
         let admin = Admin(client, command)
         guard command.isDryRun || Confirmation.isWanted(command) else {
             // A script gets the counts for its log, and does not depend on them.
             _ = try? await show(changes, values, of: resources, admin.counting(for: command))
-            return
+            return false
         }
-        if try await show(changes, values, of: resources, admin), !command.isDryRun { try Confirmation.ask() }
+        return try await show(changes, values, of: resources, admin) && !command.isDryRun
     }
 
     /// - Returns: whether any records may be deleted.

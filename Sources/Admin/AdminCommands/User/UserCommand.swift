@@ -97,7 +97,7 @@ enum UserCommand {
         }
     }
 
-    private static func remove(_ user: UserDescription, _ admin: Admin) async throws {
+    static func remove(_ user: UserDescription, _ admin: Admin) async throws {
         func wasAbsent(removing mechanism: ScramMechanism) async throws -> Bool {
             try await LostResponse.tolerate(.resourceNotFound) {
                 try await admin.removeCredential(of: user.name, mechanism)

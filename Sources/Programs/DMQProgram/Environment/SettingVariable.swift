@@ -1,3 +1,4 @@
+internal import ClusterDefinition
 import Settings
 internal import TextFormats
 
@@ -28,6 +29,7 @@ struct SettingVariable {
         "DMQ_BOOTSTRAP", "DMQ_CONFIG", "DMQ_VALGRIND", "DMQ_VERSION", ListenerURL.variable,
         ImageVariables.imageVariable, "DMQ_PROFILE", "KAFKA_DEBUG",
         "KAFKA_ENABLE_KRAFT", "KAFKA_HOME", "KAFKA_PORT", "KAFKA_VERSION",
+        StartupApply.pathVariable, TopicList.variable, TopicList.separatorVariable,
     ]
     private static let otherPrefixes = ["KAFKA_JMX_", "KAFKA_LOG4J_", "KAFKA_TOOLS_LOG4J_"]
 

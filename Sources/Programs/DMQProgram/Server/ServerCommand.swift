@@ -173,6 +173,8 @@ enum ServerCommand {
             ListenerURL.publish(node, logger)
             _ = try? StandardStream.output.write(ServerBanner.text(node))
             supervision.noteStarted("serving")
+            let startupApply = given.isEnvironmentIgnored ? nil : StartupApply.begin(node, logger)
+            defer { startupApply?.stop() }
             // A controller without a broker serves before it knows its cluster.
             while signal == nil {
                 let choice = node.clusterChoice()

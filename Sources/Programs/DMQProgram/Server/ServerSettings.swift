@@ -19,6 +19,8 @@ struct ServerSettings {
     private var appliesMountedSettings = false
     /// Whether the node runs in the image, and looks at its variables and files.
     private let readsImage: Bool
+    /// Whether no variable applies, as for the nodes of `dmq up`.
+    private(set) var isEnvironmentIgnored = false
     /// Whether a file, an option or a variable names the log directories.
     private var namesDirectories = true
     /// All other options, as settings. The last of several for one key counts.
@@ -105,6 +107,7 @@ struct ServerSettings {
         }
         commandLine = pairs
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
+        isEnvironmentIgnored = isIgnored
         let variables = isIgnored ? [:] : ProcessEnvironment.all
         readsImage = !isIgnored && ImageVariables.isInImage
         let variableKeys =

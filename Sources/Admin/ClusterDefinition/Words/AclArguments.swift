@@ -1,23 +1,23 @@
-internal import CommandLineKit
-import Security
+public import CommandLineKit
+public import Security
 
-/// The user, operation and resource of a `dmq acl` command.
-struct AclArguments {
-    let principal: Principal
+/// The user, operation and resource of an ACL, as `dmq acl` and files have them.
+public struct AclArguments {
+    public let principal: Principal
     /// Nil stands for all operations.
-    let operation: AccessOperation?
+    public let operation: AccessOperation?
     /// Whether the operation is `any`, which selects entries about every operation.
-    let hasAnyOperation: Bool
+    public let hasAnyOperation: Bool
     /// Nil stands for any resource.
-    let pattern: AccessControlEntry.Pattern?
+    public let pattern: AccessControlEntry.Pattern?
 
-    static let placeholder = "USER OPERATION RESOURCE"
+    public static let placeholder = "USER OPERATION RESOURCE"
     /// Ends every option that selects entries.
-    static let any = "any"
+    public static let any = "any"
 
-    static let operationNames = AccessOperation.allCases.map { $0.name.lowercased() } + ["all"]
+    public static let operationNames = AccessOperation.allCases.map { $0.name.lowercased() } + ["all"]
 
-    static let notes = [
+    public static let notes = [
         "USER: a name such as alice, a principal such as User:alice, or '*' for all users.",
         "OPERATION: " + operationNames.joined(separator: ", ") + ".",
         "RESOURCE: topic:NAME, group:NAME, transactional-id:NAME, user:NAME, token:NAME or cluster. A name "
@@ -25,16 +25,18 @@ struct AclArguments {
     ]
 
     /// - Parameter allowsAny: whether `any` may stand for operation and resource.
-    init(_ words: [String], allowsAny: Bool = false) throws(CommandLineError) {
+    public init(_ words: [String], allowsAny: Bool = false) throws(CommandLineError) {
         principal = Self.principal(words[0])
         hasAnyOperation = allowsAny && words[1] == Self.any
         operation = hasAnyOperation ? nil : try Self.operation(words[1])
         pattern = allowsAny && words[2] == Self.any ? nil : try Self.pattern(words[2])
     }
 
-    static func principal(_ text: String) -> Principal { Principal(text) ?? Principal(name: text) }
+    /// A name alone stands for a user.
+    public static func principal(_ text: String) -> Principal { Principal(text) ?? Principal(name: text) }
 
-    private static func operation(_ text: String) throws(CommandLineError) -> AccessOperation? {
+    /// Nil stands for all operations.
+    public static func operation(_ text: String) throws(CommandLineError) -> AccessOperation? {
         let name = text.lowercased().filter { $0 != "-" && $0 != "_" }
         if name == "all" { return nil }
         if let found = AccessOperation.allCases.first(where: { $0.name.lowercased() == name }) {
@@ -50,7 +52,8 @@ struct AclArguments {
         ("token", .delegationToken),
     ]
 
-    static func pattern(_ text: String) throws(CommandLineError) -> AccessControlEntry.Pattern {
+    /// Reads a resource such as `topic:events-*`.
+    public static func pattern(_ text: String) throws(CommandLineError) -> AccessControlEntry.Pattern {
         if text.lowercased() == "cluster" {
             return AccessControlEntry.Pattern(.cluster, ResourceType.clusterName)
         }
@@ -68,7 +71,7 @@ struct AclArguments {
     }
 
     /// The words for a pattern, as `pattern` reads them.
-    static func text(_ pattern: AccessControlEntry.Pattern) -> String {
+    public static func text(_ pattern: AccessControlEntry.Pattern) -> String {
         guard let word = types.first(where: { $0.type == pattern.type })?.word else { return "cluster" }
         return "\(word):\(pattern.name)\(pattern.kind == .prefixed ? "*" : "")"
     }

@@ -1,0 +1,137 @@
+internal import Base
+internal import ClusterTools
+internal import DMQClient
+internal import Security
+
+/// Users, ACLs and quotas.
+extension Planner {
+    mutating func planAccess() {
+        let found = NameDictionary(state.users.map { ($0.name, $0) }) { first, _ in first }
+        for user in file.users { planUser(user, found[user.name]?.credentials ?? [:]) }
+        if !file.users.isEmpty {
+            let listed = NameSet(file.users.map(\.name))
+            for user in state.users
+            where !listed.contains(user.name) && prunes(user: user.name, "credentials") {
+                if state.superUsers.contains(user.name) {
+                    plan.notes.append("user \(user.name) stays, because it is in super.users")
+                } else {
+                    plan.deletedUsers.append(user)
+                }
+            }
+        }
+        planEntries()
+        planQuotas()
+    }
+
+    /// The caller's own things stay: without them, the next run could not repair anything.
+    private mutating func prunes(user: String, _ things: String) -> Bool {
+        guard options.prunes(user), !file.unmanagedUsers.contains(user) else { return false }
+        guard user == options.caller else { return true }
+        let note = "the \(things) of \(user) stay, because you are this user"
+        if !plan.notes.contains(note) { plan.notes.append(note) }
+        return false
+    }
+
+    private mutating func planUser(_ user: UserDefinition, _ present: [ScramMechanism: Int]) {
+        if options.onlyCreates, !present.isEmpty { return }
+        var reasons = user.mechanisms.compactMap { mechanism -> String? in
+            guard let count = present[mechanism] else { return mechanism.name }
+            guard let wanted = user.iterations, wanted != count else { return nil }
+            return "iterations of \(mechanism.name) \(count) -> \(wanted)"
+        }
+        let check = secrets.checks[user.name]
+        if !present.isEmpty, options.resetsSecrets || check?.isRight == false { reasons.append("password") }
+        let others = ScramMechanism.allCases.filter { present[$0] != nil && !user.mechanisms.contains($0) }
+        let removed = !others.isEmpty && prunes(user: user.name, "credentials") ? others : []
+        var credentials: [(mechanism: ScramMechanism, iterations: Int)] = []
+        let password = secrets.passwords[user.name]
+        if !reasons.isEmpty {
+            if password == nil {
+                return refuse(user.origin, "user \(user.name) has no password: \(user.password.absence)")
+            }
+            // An old password must not stay valid for a mechanism that the file leaves out. The mechanism
+            // that has shown a wrong password comes last, so that the next run sees an interrupted change.
+            var all = user.mechanisms + others.filter { !removed.contains($0) }
+            func rank(_ mechanism: ScramMechanism) -> Int {
+                if check?.isRight == false { return mechanism == check?.mechanism ? 1 : 0 }
+                return present[mechanism].map { $0 == user.iterations ?? $0 ? 1 : 0 } ?? 0
+            }
+            all.sort { rank($0) < rank($1) }
+            credentials = all.map {
+                ($0, user.iterations ?? present[$0] ?? ScramMechanism.standardIterations)
+            }
+        } else if password == nil {
+            plan.notes.append("the password of \(user.name) is not compared: \(user.password.absence)")
+        } else if check == nil {
+            plan.notes.append(
+                "the password of \(user.name) cannot be compared on this listener; --reset-passwords sets it")
+        }
+        reasons += removed.map { "without \($0.name)" }
+        if reasons.isEmpty { return }
+        plan.users.append(
+            Plan.UserChange(
+                name: user.name, isNew: present.isEmpty, password: password ?? "", credentials: credentials,
+                removed: removed, reasons: reasons))
+    }
+
+    private mutating func planEntries() {
+        guard let first = file.access.first else { return }
+        guard state.hasAuthorizer else {
+            return refuse(
+                first.origin, "ACLs would have no effect: the brokers have no authorizer.class.name")
+        }
+        let (present, listed) = (Set(state.access), Set(file.access.map(\.entry)))
+        plan.newAccess = file.access.map(\.entry).filter { !present.contains($0) }
+        for entry in state.access.sorted(by: { "\($0)" < "\($1)" })
+        where !listed.contains(entry) && entry.principal != .everyone
+            && prunes(user: entry.principal.name, "ACLs")
+        {
+            if options.caller == nil, entry.pattern.type == .cluster, !entry.isDenial {
+                plan.notes.append("this ACL stays, because you may depend on it: \(entry)")
+            } else {
+                plan.deletedAccess.append(entry)
+            }
+        }
+    }
+
+    private mutating func planQuotas() {
+        if file.quotas.isEmpty { return }
+        var present = Dictionary(state.quotas.map { ($0.entity, $0.values) }) { first, _ in first }
+        for quota in file.quotas {
+            let own = present.removeValue(forKey: quota.entity) ?? [:]
+            let name = QuotaText.name(of: quota.entity)
+            var values = quota.values.filter { own[$0.name] != $0.value }
+                .map { (name: $0.name, old: own[$0.name], new: $0.value) }
+            let others = own.keys.filter { key in !quota.values.contains { $0.name == key } }.sorted()
+            if !others.isEmpty, prunes(quota.entity) {
+                values += others.map { ($0, own[$0], nil) }
+            } else if !others.isEmpty {
+                plan.notes.append(
+                    "\(name) keeps quotas that the file does not have: \(others.joined(separator: ", "))")
+            }
+            if values.isEmpty { continue }
+            if options.onlyCreates, !own.isEmpty {
+                plan.notes.append("the quotas of \(name) differ from the file, and stay")
+                continue
+            }
+            plan.quotas.append(
+                Plan.QuotaChange(
+                    entity: quota.entity, values: values, action: own.isEmpty ? .create : .change,
+                    origin: quota.origin))
+        }
+        for (entity, own) in present.sorted(by: { QuotaText.name(of: $0.key) < QuotaText.name(of: $1.key) })
+        where prunes(entity) {
+            let values: [(String, Double?, Double?)] = own.keys.sorted().map { ($0, own[$0], nil) }
+            plan.quotas.append(Plan.QuotaChange(entity: entity, values: values, action: .delete, origin: nil))
+        }
+    }
+
+    /// A quota belongs to its user, or else to its client ID. Defaults and addresses have no prefix.
+    private mutating func prunes(_ entity: QuotaEntity) -> Bool {
+        switch (entity.parts[.user], entity.parts[.clientID]) {
+        case (.named(let user)?, _): prunes(user: user, "quotas")
+        case (nil, .named(let client)?): options.prunes(client)
+        default: false
+        }
+    }
+}
