@@ -26,6 +26,19 @@ env: []
 #   - secretRef: {name: bucket}
 envFrom: []
 
+# A Job runs `dmq apply` after each installation and upgrade.
+apply:
+  # The sections of a file as in docs/reference/apply.md; empty: no Job.
+  #   topics:
+  #     - {name: orders, partitions: 6, settings: {retention.ms: 30d}}
+  #   users:
+  #     - {name: billing, password: {env: BILLING_PASSWORD}}
+  definitions: {}
+  # A Secret whose keys become the Job's variables, for the passwords.
+  secretName: ""
+  # Things whose names begin with one of these prefixes are deleted unless the definitions have them.
+  prune: []
+
 # A change here needs the steps in docs/reference/kubernetes.md#volumes, which a refused upgrade prints too.
 storage:
   size: 20Gi
