@@ -585,3 +585,24 @@ def test_the_chart_works_as_a_subchart(system):
     command = [conda_program("helm"), "template", parent, "--set=global.region=north,dmq.enabled=true"]
     assert "num.partitions=6" in system.run(*command, "--set=dmq.settings.num.partitions=6").output
     assert system.run(*command, "--set=dmq.scram.enable=true").status != 0
+
+
+def test_a_job_applies_the_definitions_of_the_values(system):
+    settings = {"retention.ms": 604_800_000_000, "max.compaction.lag.ms": 2**63 - 1}
+    definitions = {"topics": [{"name": "shop-orders", "settings": settings}], "users": [{"name": "ann"}]}
+    values = {"replicas": 1, "voters": 1, "scram": {"enabled": True}}
+    values["apply"] = {"definitions": definitions, "prune": ["shop-"], "secretName": "passwords"}
+    release = Release(system, values)
+    release.start(0)
+    release.wait_until_ready(0)
+    assert release.pods[0].run("dmq", "topic", "create", "shop-old").status == 0
+    spec = release.objects["Job", "shop-dmq-apply"]["spec"]["template"]["spec"]
+    (container,), job = spec["containers"], release.host.add("job")
+    assert container["envFrom"] == [{"secretRef": {"name": "passwords"}}]
+    volumes = {source["name"]: release.volume(source) for source in spec["volumes"]}
+    job.mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"]}
+    job.environment = {item["name"]: item["value"] for item in container["env"]} | {"PASSWORD_ANN": "x"}
+    output = job.run(*container["command"]).output
+    assert "max.compaction.lag.ms=9223372036854775807, retention.ms=604800000000" in output
+    assert "delete topic shop-old" in output and "3 changes made" in output
+    assert "nothing to change" in job.run(*container["command"]).output

@@ -187,3 +187,13 @@ def test_edits_of_the_sample_file_apply_beside_variables(host, variables):
     ]:
         assert text in node.log()
     assert "is not read" not in node.log()
+
+
+def test_a_mounted_file_and_the_list_of_topics_are_applied(host):
+    node = host.add("kafka")
+    node.mounts["/etc/dmq"] = host.volume({"apply.yaml": b"queues: [{name: jobs}]"})
+    node.environment["KAFKA_CREATE_TOPICS"] = "events:2:1"
+    node.environment["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://kafka:9092"
+    serve(node)
+    node.wait_until("the definitions", lambda: "definitions applied" in node.log())
+    assert node.run("dmq", "topic", "list").output.split() == ["dlq.jobs", "events", "jobs"]
