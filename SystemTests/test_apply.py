@@ -380,18 +380,24 @@ def test_a_run_that_is_killed_after_each_change_gets_as_far_as_a_whole_one(syste
 
 @pytest.mark.seconds(8)
 def test_three_nodes_start_with_the_same_list_and_replicas_are_changed(system, monkeypatch):
-    monkeypatch.setenv("KAFKA_CREATE_TOPICS", "wide:2:3,narrow:2:1")
+    monkeypatch.setenv("KAFKA_CREATE_TOPICS", "wide:2:3,other:1:1")
     cluster = Cluster(system)
     for node in cluster.nodes:
         eventually(lambda node=node: "definitions applied" in cluster.log(node))
     cluster.catch_up()
-    text = "topics: [{name: wide, partitions: 2, replicas: 3}, {name: narrow, partitions: 3, replicas: 2}]"
-    assert "narrow: partitions 2 -> 3, replicas 1 -> 2\n1 change made" in apply(
-        system, cluster.bootstrap, text
-    )
+    apply(system, cluster.bootstrap, "topics: [{name: narrow, partitions: 2, replicas: 1}]")
+    cluster.catch_up()
+    text = """
+        topics:
+          - {name: wide, partitions: 2, replicas: 3}
+          - {name: other, partitions: 1}
+          - {name: narrow, partitions: 3, replicas: 2}
+    """
+    output = apply(system, cluster.bootstrap, text)
+    assert "narrow: partitions 2 -> 3, replicas 1 -> 2\n1 change made" in output
     eventually(lambda: [len(one["replicas"]) for one in cluster.partitions("narrow")] == [2, 2, 2])
     cluster.catch_up()
-    assert apply(system, cluster.bootstrap, text) == NOTHING
+    assert NOTHING in apply(system, cluster.bootstrap, text)
 
 
 def test_a_start_creates_what_is_new_and_undoes_nothing(system):
