@@ -415,7 +415,8 @@ def test_a_start_creates_what_is_new_and_undoes_nothing(system):
         eventually(lambda: awaited in broker.log.read_text())
         return broker
 
-    file.write_text("topics: [{name: filed, settings: {retention.ms: 1h}}, {name: dropped}]")
+    queue = "queues: [{name: q, topic: filed}]"
+    file.write_text("topics: [{name: filed, settings: {retention.ms: 1h}}, {name: dropped}]\n" + queue)
     topics = '"a:2:1:compact,delete, b:1:1:compact --config=segment.ms=1d,\nc"'
     broker = start(topics, "definitions applied", *listeners)
     exported = dmq(system, f"apply --export -b {address} --direct 1={address}")
@@ -424,7 +425,7 @@ def test_a_start_creates_what_is_new_and_undoes_nothing(system):
         and "segment.ms: 86400000" in exported
         and "is ignored" not in broker.log.read_text()
     )
-    assert re.findall("name: (.*)", exported) == ["a", "b", "c", "dropped", "filed"]
+    assert re.findall("name: (.*)", exported) == ["a", "b", "c", "dlq.q", "dropped", "filed", "q"]
     broker.stop()
     broker = start(topics, "applied at an earlier start", listeners[0])
     dmq(system, f"topic delete c dropped -b {address}")
@@ -433,7 +434,7 @@ def test_a_start_creates_what_is_new_and_undoes_nothing(system):
     broker = start(
         "c;many:1:3;a:5:1;x:y;d:1:1", "create topic d", listeners[0], "KAFKA_CREATE_TOPICS_SEPARATOR=;"
     )
-    eventually(lambda: dmq(system, f"topic list -b {address}").split() == ["a", "b", "d", "filed"])
+    eventually(lambda: dmq(system, f"topic list -b {address}").split() == ["a", "b", "d", "dlq.q", "filed"])
     assert "is not NAME:PARTITIONS" in broker.log.read_text() and broker.stop() == 0
     file.write_text("topics: [{name: filed, partitions: 4, settings: {retention.ms: 1h}}]")
     broker = start("", "definitions applied", listeners[0])
