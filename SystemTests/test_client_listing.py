@@ -146,6 +146,15 @@ def test_client_ids_stay_text_in_tables_json_and_on_a_terminal(system):
     assert b"\x1b[2J" not in shown
 
 
+def test_a_producer_without_acknowledgements_has_its_errors_counted(system):
+    cluster = Cluster(system, ALONE, voters=1)
+    cluster.dmq("topic", "create", "small", "-c", "max.message.bytes=100")
+    producer = Producer({**cluster.client_settings, "client.id": "blind", "acks": 0, "log_level": 0})
+    producer.produce("small", "x" * 1000)
+    producer.flush(PATIENCE_SECONDS)
+    eventually(lambda: row(cluster, "blind")["errorCodes"] == {"MESSAGE_TOO_LARGE": 1})
+
+
 @pytest.mark.lanes(1)
 @pytest.mark.seconds(5)
 def test_a_flood_of_client_ids_is_summed_within_bounded_memory(system):

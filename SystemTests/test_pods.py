@@ -74,7 +74,7 @@ class Release:
         make_certificates(self.cluster.system, self.folder, "--host=*.shop-dmq.prod.svc", "--host", BOOTSTRAP)
         self.run("openssl x509 -in node.pem >tls.crt; openssl pkey -in node.pem >tls.key; cp ca.pem ca.crt")
 
-    def choose(self, chart=ROOT / "packaging/helm/dmq", version=VERSION):
+    def choose(self, chart=ROOT / "packaging/helm/dmq", version=VERSION, more=None):
         """Writes the guide's values, for one small machine."""
         values = VALUES | {
             "affinity": {},
@@ -82,7 +82,7 @@ class Release:
             "image": {"repository": REPOSITORY, "tag": version},
         }
         values["resources"] = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "1Gi"}}
-        (self.folder / "shop.yaml").write_text(yaml.safe_dump(values))
+        (self.folder / "shop.yaml").write_text(yaml.safe_dump(values | (more or {})))
         self.run(f"ln -sfn {chart} packaging/helm/dmq")
 
     def install(self, **choice):
@@ -183,6 +183,17 @@ def test_the_nodes_serve_a_renewed_certificate_without_a_restart(release):
         release.run(commands_under("A renewed certificate")[0])
         wait_for("the new certificate", lambda: served() == renewed, GUEST_SECONDS, pause=5)
     assert set(release.run(containers).split()) == before
+
+
+def test_a_job_applies_the_definitions_of_an_upgrade(release):
+    release.run("kubectl create secret generic logins --from-literal PASSWORD_ANN=first")
+    definitions = {"topics": [{"name": "shop-orders", "replicas": 3}], "users": [{"name": "ann"}]}
+    release.choose(more={"apply": {"definitions": definitions, "secretName": "logins"}})
+    release.follow(UPGRADE)
+    assert "2 changes made" in release.run("kubectl logs job/shop-dmq-apply")
+    assert "shop-orders" in release.run("dmq topic list")
+    release.choose()
+    release.follow(UPGRADE)
 
 
 def test_a_broker_is_added_and_goes_only_when_it_is_drained(release):

@@ -97,10 +97,11 @@ def test_each_way_to_create_or_change_a_topic_is_refused_with_the_rule(system):
 def test_existing_topics_are_reported_and_may_come_closer_to_the_rule(system):
     cluster = Cluster(system, FIXED_LEADERS)
     cluster.dmq("topic", "create", "old", "--partitions", 2, "-c", "retention.ms=90d")
-    set_rules(cluster, ["*:retention.ms=..30d"])
-    assert "old-0" in str(told(cluster, "topic-rule-broken", "*:retention.ms=..30d"))
+    set_rules(cluster, ["*:retention.ms=1h..30d"])
+    assert "old-0" in str(told(cluster, "topic-rule-broken", "*:retention.ms=1h..30d"))
     cluster.dmq("topic", "alter", "old", "--partitions", 3, "-c", "max.message.bytes=2MB")
     assert "would be 91 days" in cluster.dmq("topic", "alter", "old", "-c", "retention.ms=91d", status=1)
+    assert "would be 1 s" in cluster.dmq("topic", "alter", "old", "-c", "retention.ms=1s", status=1)
     cluster.dmq("topic", "alter", "old", "-c", "retention.ms=60d")
     with following("topic-rule-broken", cluster, TOPIC="old") as step:
         step("config get")
@@ -111,8 +112,9 @@ def test_rules_in_the_settings_file_apply_and_a_mistake_is_named(system):
     site = Site(system, {"dmq.topic.rules": "*:partitions=..2"})
     assert "*:partitions=..2" in site.dmq("topic create t --partitions 3", status=1)
     assert "none of replicas" in site.dmq("config set --broker all dmq.topic.rules=*:replica=3", status=None)
-    site.dmq("config set --broker all dmq.topic.rules=*:partitions=..3")
+    site.dmq("config set --broker all dmq.topic.rules=*:partitions=..3,safe:min.insync.replicas=2..")
     site.dmq("topic create t --partitions 3")
+    assert "would be 1" in site.dmq("topic create safe -c min.insync.replicas=2", status=1)
 
 
 def test_a_mirror_reports_a_refused_topic_and_copies_the_others(system):
@@ -124,9 +126,10 @@ def test_a_mirror_reports_a_refused_topic_and_copies_the_others(system):
     eventually(lambda: west.field("endOffset") == [1])
     assert "*:retention.ms=..30d" in str(finding(system, west.address, "mirror-problem"))
     east.dmq("topic alter t -c retention.ms=90d")
+    east.dmq("topic alter t --partitions 2")
     east.write("b")
     east.create("t2")
-    eventually(lambda: west.field("endOffset") == [2] and west.field("endOffset", "t2") == [0])
+    eventually(lambda: west.field("endOffset") == [2, 0] and west.field("endOffset", "t2") == [0])
     west.dmq("config set --broker all dmq.topic.rules=*:retention.ms=..")
     eventually(lambda: west.field("endOffset", "t-forever") == [0])
 
@@ -140,3 +143,21 @@ def test_a_restore_needs_an_exception_from_a_limit_of_the_retention(system):
     new.dmq("config set --broker all dmq.topic.rules=*:retention.ms=..30d,t:retention.ms=..")
     new.dmq("restore saved")
     assert new.text() == "ab"
+
+
+@pytest.mark.seconds(4)
+def test_a_restore_is_judged_by_the_final_settings_before_it_writes(system):
+    old, new = Site(system), Cluster(system)
+    old.create("t", {"retention.ms": "7200000"})
+    old.write("ab")
+    old.dmq("backup saved")
+    set_rules(new, ["*:retention.ms=1d.."])
+    assert "*:retention.ms=1d.." in new.dmq("restore", system.folder / "saved", status=1)
+    assert new.dmq("topic", "list") == ""
+
+    eventually(lambda: len(new.http(1, "/api/v1/metadata/brokers")[1]["brokers"]) == 3)
+    new.dmq("topic", "create", "safe", "--replicas", 3, "-c", "min.insync.replicas=3")
+    new.catch_up()
+    new.dmq("backup", system.folder / "second")
+    set_rules(new, ["*:min.insync.replicas=3.."])
+    new.dmq("restore", system.folder / "second", "--topic", "safe", "--to", "copy")

@@ -95,6 +95,20 @@ struct ClientListingTests {
             listing([], [refused]).advice.first?.remedy.firstRange(of: "TOPIC_AUTHORIZATION_FAILED") != nil)
     }
 
+    @Test("The remedy fits the library, wide topics and REST")
+    func remedies() {
+        func remedy(_ id: String, _ library: String, requests: Int64) -> String? {
+            var one = client(1, id, [.plainBatches: 900, .produceRequests: requests])
+            one.library = library
+            return listing([], [one]).advice.first?.remedy
+        }
+        let java = "apache-kafka-java 4.3.0"
+        #expect(remedy("a", java, requests: 900)?.hasPrefix("raise its linger.ms, and") == true)
+        #expect(remedy("a", java, requests: 9)?.hasSuffix("fewer partitions") == true)
+        #expect(remedy("a", "sarama 1", requests: 900)?.firstRange(of: "equivalent of linger.ms") != nil)
+        #expect(remedy("dmq-rest", "", requests: 900)?.firstRange(of: "HTTP") != nil)
+    }
+
     @Test("Numbered instances and UUIDs have one pattern")
     func patterns() {
         let ids = ["producer-12", "app7.worker", "web-3f2504e0-abcd-11d3-9a0c-0305e82c3301-1", "rdkafka", ""]

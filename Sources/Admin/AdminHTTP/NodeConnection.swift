@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import Base
 internal import KafkaProtocol
 internal import SystemIO
@@ -22,7 +23,7 @@ final class NodeConnection {
     /// Checking each request would cost a key derivation each time.
     static let recheckMilliseconds: Int64 = 5_000
 
-    static let clientID = "dmq-rest"
+    static let clientID = ClientAdvice.restClientID
 
     init(_ socket: Socket) { self.socket = socket }
 

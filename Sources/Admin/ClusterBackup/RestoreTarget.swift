@@ -39,13 +39,15 @@ struct RestoreTarget {
     /// Creates a topic, with fewer replicas if the cluster has too few brokers.
     func createTopic(
         _ name: String, partitionCount: Int32, replicationFactor: Int?,
-        settings: [(name: String, value: String)],
+        settings: [(name: String, value: String)], onlyValidates: Bool = false,
         _ admin: Admin, warn: (String) -> Void
     ) async throws {
         let factor = replicationFactor.map { Int16(min($0, brokerCount)) }
         let new = NewTopic(name, partitions: partitionCount, replicationFactor: factor, settings: settings)
-        for result in try await admin.createTopics([new]).values { _ = try result.get() }
-        if let wanted = replicationFactor, brokerCount < wanted {
+        for result in try await admin.createTopics([new], onlyValidates: onlyValidates).values {
+            _ = try result.get()
+        }
+        if !onlyValidates, let wanted = replicationFactor, brokerCount < wanted {
             warn(
                 "\(name) gets \(counted(brokerCount, "replica")) instead of \(wanted), because the cluster "
                     + "has no more brokers; 'dmq topic alter --replicas' adds replicas later")

@@ -69,13 +69,7 @@ struct RestoredTopic {
     func prepare(_ ends: [Offset]?, _ target: RestoreTarget, warn: (String) -> Void) async throws -> State {
         let temporary = Self.temporarySettings(target.timestampLimits)
         guard let ends else {
-            // The rack decides where the replicas go; set later, it would have them copied.
-            let rack: [(name: String, value: String)] =
-                topic.settings.filter { $0.name == TopicSettings.leaderRack.name }.map { ($0.name, $0.value) }
-            try await target.createTopic(
-                topic.name, partitionCount: Int32(topic.partitions.count),
-                replicationFactor: topic.replicationFactor, settings: temporary + tieringSettings + rack,
-                admin, warn: warn)
+            try await create(target, warn: warn)
             return .open
         }
         let changed = try await changedSettings()
@@ -99,6 +93,36 @@ struct RestoredTopic {
             of: .topic(topic.name),
             (temporary + tieringSettings + validation).map { ($0.name, ConfigChange.set($0.value)) })
         return .open
+    }
+
+    private func create(_ target: RestoreTarget, warn: (String) -> Void) async throws {
+        func own(_ name: String) -> [(name: String, value: String)] {
+            topic.settings.filter { $0.name == name }.map { ($0.name, $0.value) }
+        }
+        func create(with settings: [(name: String, value: String)], onlyValidates: Bool = false) async throws
+        {
+            try await target.createTopic(
+                topic.name, partitionCount: Int32(topic.partitions.count),
+                replicationFactor: topic.replicationFactor, settings: settings, onlyValidates: onlyValidates,
+                admin, warn: warn)
+        }
+        do {
+            try await create(with: topic.settings.map { ($0.name, $0.value) }, onlyValidates: true)
+        } catch let error as ClientError {
+            // A rule for topics would refuse the final settings only when all records are written.
+            if error.code == .policyViolation { throw error }
+        }
+        // The rack decides where the replicas go; set later, it would have them copied.
+        let settings =
+            Self.temporarySettings(target.timestampLimits) + tieringSettings
+            + own(TopicSettings.leaderRack.name)
+        let minimum = own(RestoreTarget.minimumSetting)
+        do {
+            try await create(with: settings)
+        } catch let error as ClientError where error.code == .policyViolation && !minimum.isEmpty {
+            // Only where a rule asks for it, because a high minimum stops the restore while a broker is away.
+            try await create(with: settings + minimum)
+        }
     }
 
     /// Gives the topic the settings of the backup.

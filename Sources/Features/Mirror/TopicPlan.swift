@@ -132,9 +132,7 @@ public struct TopicPlan: Sendable {
             }
             change.partitionCount = Int32(clamping: original.partitionCount)
             // The settings may be refused, and must not hold up new partitions.
-            if original.partitionCount > own?.numbers.count ?? .max, metadata.isProtected(topic: name) {
-                change.settings = []
-            }
+            if original.partitionCount > own?.numbers.count ?? .max { change.settings = [] }
             if original.partitionCount > own?.numbers.count ?? 0 || !change.settings.isEmpty {
                 updates.append(view.update([change]))
             }

@@ -33,6 +33,7 @@ struct ClusterParts: Sendable {
             part("transactions.jsonl", TransactionsCommand.command, "list --json"),
             part("mirrors.jsonl", MirrorCommand.command, "list --json"),
             part("set-aside.jsonl", SetAsideCommand.command, "list --json"),
+            part("clients.json", ClientCommand.command, "list --by all --interval 1s --limit 1000 --json"),
             part("quotas.jsonl", QuotaCommand.command, "list --json"),
             part("users.jsonl", UserCommand.command, "list --json"),
             BundlePart(path: "acls.jsonl", like: client) { admin, _ in try await listAccess(admin) },

@@ -46,7 +46,9 @@ enum ClientEndpoints {
         SchemaField("libraries", names), SchemaField("topics", names),
         SchemaField("codecs", .list(.text), "the most used first"), SchemaField("acks", .list(.text)),
         SchemaField("errorCodes", .map(.count), "by Kafka's names"),
-        SchemaField("throttledMs", .count, "of the connection that quotas have paused for longest"),
+        SchemaField(
+            "throttledMs", .count, "for how long a quota has paused some connection; the highest of all lanes"
+        ),
         SchemaField("throttledShare", .number, "the same, as a share of the period"),
         SchemaField("quota", .orNull(.text), "the one that has paused it last"),
     ]

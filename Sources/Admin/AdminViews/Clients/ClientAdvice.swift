@@ -19,6 +19,9 @@ public struct ClientAdvice: Sendable {
     public let client: String
     public let activity: ClientActivity
 
+    /// The client ID under which a node makes the requests of REST calls.
+    public static let restClientID = "dmq-rest"
+
     private static let limitPerKind = 3
 
     /// The most costly first, and then the most throttled.
@@ -115,11 +118,19 @@ public struct ClientAdvice: Sendable {
         activity.libraries.contains { $0.hasPrefix("librdkafka") || $0.hasPrefix("confluent-kafka") }
     }
 
+    /// Other libraries, such as Sarama, franz-go and KafkaJS, have names of their own.
+    private var usesKafkasNames: Bool {
+        usesLibrdkafka || activity.libraries.contains { $0.hasPrefix("apache-kafka-java") }
+    }
+
+    private var isOfREST: Bool { client == Self.restClientID && kind != .throttled }
+
     private var getsEmptyFetches: Bool { activity.count(.fetchedBytes) == 0 }
 
     /// Of the client, or the name of the quota; nil if the application's code has to change.
     public var setting: String? {
-        switch kind {
+        if isOfREST { return nil }
+        return switch kind {
         case .smallBatches: "linger.ms"
         case .shortConnections: nil
         case .smallFetches:
@@ -161,16 +172,18 @@ public struct ClientAdvice: Sendable {
 
     /// Half a sentence.
     public var remedy: String {
-        let name = setting ?? ""
+        let name = (usesKafkasNames || kind == .throttled ? "" : "library's equivalent of ") + (setting ?? "")
         // A client that retries after an error does not need other settings.
         if kind != .throttled, let error = activity.errors.first,
             error.count >= activity.count(kind == .shortConnections ? .openedConnections : .requests) / 2
         {
             return "remove the cause of \(error.name), after which it tries again"
         }
+        if isOfREST { return "keep the HTTP connection open, and move several records in each call" }
         return switch kind {
-        case .smallBatches:
-            "raise its \(name), for example to 50, and do not flush or wait after each record"
+        case .smallBatches where activity.mean(.batches, per: .produceRequests) ?? 0 > 4:
+            "raise its \(name), or spread its records over fewer partitions"
+        case .smallBatches: "raise its \(name), and do not flush or wait after each record"
         case .shortConnections where activity.count(.batches) > 0:
             "keep one producer for the life of the process, instead of making one for each record"
         case .shortConnections: "keep one client for the life of the process"

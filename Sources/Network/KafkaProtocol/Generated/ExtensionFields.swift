@@ -846,6 +846,21 @@ public enum MirroredTopicsField {
     }
 }
 
+/// In `ScrubResponse.Node`: Why there is no report.
+public enum MissingReportField {
+    public static let tag: UInt32 = 10056
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `ScrubResponse.Node`: A line for each limit that the node has nearly reached.
 public enum NearLimitsField {
     public static let tag: UInt32 = 10051
@@ -874,6 +889,21 @@ public enum NodeContactField {
     /// Nil without the field.
     public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
         fields.numbers(tag: tag)
+    }
+}
+
+/// In `ScrubResponse.Node`: The report that the request has asked for.
+public enum NodeReportField {
+    public static let tag: UInt32 = 10055
+
+    /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
+    public static func make(bytes: [UInt8]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: bytes)
+    }
+
+    /// Nil without the field.
+    public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
+        fields.bytes(tag: tag)
     }
 }
 
@@ -1258,6 +1288,22 @@ public enum ReplicaReportsField {
     /// Nil without the field.
     public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
         fields.bytes(tag: tag)
+    }
+}
+
+/// In `ScrubRequest`: For `describe`: the subject of a report, and after a space a node's ID unless any
+/// node will do.
+public enum ReportQuestionField {
+    public static let tag: UInt32 = 10054
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
     }
 }
 

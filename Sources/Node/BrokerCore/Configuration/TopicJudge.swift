@@ -44,7 +44,7 @@ struct TopicJudge: Sendable {
     func brokenRules(of topic: TopicShape) -> [(rule: TopicRules.Rule, value: Int64)] {
         if InternalTopic(name: topic.name) != nil || ownTopics.contains(topic.name) { return [] }
         return rules.rules(for: topic.name).compactMap { rule in
-            value(rule.property, of: topic).flatMap { rule.distance(of: $0) > 0 ? (rule, $0) : nil }
+            value(rule.property, of: topic).flatMap { rule.range.contains($0) ? nil : (rule, $0) }
         }
     }
 
@@ -54,7 +54,7 @@ struct TopicJudge: Sendable {
     {
         for (rule, value) in brokenRules(of: topic) {
             if let old, let former = old.judge.value(rule.property, of: old.topic),
-                rule.distance(of: former) >= rule.distance(of: value)
+                (min(former, rule.range.lowerBound)...max(former, rule.range.upperBound)).contains(value)
             {
                 continue
             }
@@ -74,7 +74,8 @@ struct TopicJudge: Sendable {
         switch property {
         case .replicas: return Int64(topic.replicaCount)
         case .partitions: return Int64(topic.partitionCount)
-        case .minimumInSyncReplicas: return Int64(values[TopicSettings.minimumInSyncReplicas])
+        case .minimumInSyncReplicas:
+            return Int64(min(values[TopicSettings.minimumInSyncReplicas], topic.replicaCount))
         case .retentionMilliseconds, .retentionBytes:
             let values = values
             if values[TopicSettings.cleanupPolicy] == [.compact] { return nil }
@@ -85,9 +86,9 @@ struct TopicJudge: Sendable {
 
     /// The values of topics that set nothing, or only their cleanup policy.
     private var valuesByDefault: [Int64?] {
-        var topic = TopicShape(name: "", partitionCount: 1, replicaCount: 1, settings: [:])
+        var topic = TopicShape(name: "", partitionCount: 1, replicaCount: .max, settings: [:])
         let plain = TopicRules.Property.allCases.map { value($0, of: topic) }
-        (topic.replicaCount, topic.settings) = (2, [TopicSettings.cleanupPolicy.name: "delete"])
+        topic.settings = [TopicSettings.cleanupPolicy.name: "delete"]
         return plain + TopicRules.Property.allCases.map { value($0, of: topic) }
     }
 }

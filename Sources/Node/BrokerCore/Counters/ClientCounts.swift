@@ -30,7 +30,8 @@ package struct ClientCounts: Sendable {
 
     /// - Parameter request: is not changed. Exclusive access spares the copy of its lists.
     @inline(__always)
-    mutating func addBatches(of request: inout FlatProduceRequest, _ frame: RawSpan) {
+    mutating func addProduce(_ request: inout FlatProduceRequest, _ frame: RawSpan) {
+        addRequest(.produce, byteCount: frame.byteCount)
         self[request.acks < 0 ? .acksAll : request.acks == 0 ? .acksNone : .acksLeader] &+= 1
         for batch in request.batches {
             if let range = batch.records { addBatch(frame.extracting(range)) }

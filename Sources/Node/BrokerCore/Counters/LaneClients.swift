@@ -154,13 +154,13 @@ package final class LaneClients {
     }
 
     /// - Parameter frame: the bytes from which the request was decoded.
-    @inline(never)
+    @inline(__always)
     func noteProduced(_ request: inout FlatProduceRequest, _ frame: RawSpan, _ number: ClientNumber) {
         for index in request.topics.indices
         where !table.entries[number.index].isLastTopic(request.topics[index].name) {
             noteTopic(request.topics[index].name, number)
         }
-        table.counts[number.index].addBatches(of: &request, frame)
+        table.counts[number.index].addProduce(&request, frame)
     }
 
     @inline(__always)

@@ -20,16 +20,17 @@ enum ProduceHandler {
     ) throws(ProtocolError) {
         let (broker, core) = (context.broker, context.core)
         let operation = broker.service(ProduceService.self).operations.popLast() ?? ProduceOperation(broker)
+        let bytes = frame.bytes
         try parsed.decode(
-            into: &operation.request, from: frame.bytes,
+            into: &operation.request, from: bytes,
             maximumElementCount: core.configuration.requestElementCount, names: broker.memory.names)
         core.name(&operation.request.topics, version: context.version)
+        operation.countRequest(bytes, context.clientNumber)
         context.span?.noteProduced(operation.request, frame)
         guard let acks = RequiredAcks(rawValue: operation.request.acks), context.version >= 3 else {
             let code: ErrorCode = context.version < 3 ? .unsupportedVersion : .invalidRequiredAcks
             return refuseAll(operation.request, context, code)
         }
-        broker.clients.noteProduced(&operation.request, frame.bytes, context.clientNumber)
         if broker.isAuthorizing, hasForbiddenTransaction(operation.request, context, frame) {
             return refuseAll(operation.request, context, .transactionalIDAuthorizationFailed)
         }
@@ -55,6 +56,7 @@ enum ProduceHandler {
             [LogField("error", code), LogField("acks", request.acks)]
         }
         if request.acks == RequiredAcks.none.rawValue {
+            context.countErrors(request.batches.map { _ in code })
             return context.connection.close(because: "a produce request without answer failed: \(code)")
         }
         context.respond(

@@ -50,6 +50,12 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         return current
     }
 
+    /// Counts the decoded request for its client, whatever becomes of it.
+    @inline(never)
+    func countRequest(_ frame: RawSpan, _ client: ClientNumber) {
+        broker.clients.noteProduced(&request, frame, client)
+    }
+
     /// - Parameter frame: holds the record batches, which are passed on without a copy.
     func start(_ context: RequestContext, _ frame: BufferSlice, acks: RequiredAcks) {
         current = context
@@ -250,6 +256,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         if produce.options.acks == .none {
             // Only closing can report an error: the client refreshes its metadata when it reconnects.
             if firstFailure != nil {
+                context.countErrors(responses.flatMap(\.partitionResponses).map(\.errorCode))
                 context.connection.close(because: "a produce request without answer failed")
             }
             return context.completeWithoutResponse()

@@ -16,6 +16,7 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     private let broker: BrokerLane
     private let core: LaneCore
+    private let clients: LaneClients
     private let apis: APITable
     /// Samples requests for traces; nil without a collector.
     private let tracer: (any RequestTracer)?
@@ -33,6 +34,7 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
         gate = AuthenticationGate(broker, listener: listener, authentication)
         self.broker = broker
         core = broker.core
+        clients = broker.clients
         apis = broker.siblings.apis
         tracer = broker.hooks.tracer
         self.listener = listener
@@ -41,10 +43,12 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
     }
 
     func connectionOpened(_ connection: Connection) {
+        let principals = principals(of: connection)
+        if connection.isClosed { return }
         connection.context = ConnectionState(
             connection, openedAt: core.lane.timeSource.monotonicNanoseconds(),
-            isWatched: advertised != nil && !connection.isWithinProcess, clientNumber: broker.clients.open(),
-            principals: principals(of: connection), authentication(of: connection))
+            isWatched: advertised != nil && !connection.isWithinProcess, clientNumber: clients.open(),
+            principals: principals, authentication(of: connection))
         if core.configuration.security.listeners[listener] != nil, !connection.isWithinProcess {
             connection.awaitLogin(milliseconds: core.settings[BrokerSettings.loginMilliseconds])
         }
@@ -93,8 +97,8 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
         guard let state = connection.context as? ConnectionState else { return }
-        if !state.isNamed { state.name(isNode: state.caller.nodeID != nil, in: broker.clients) }
-        broker.clients.close(state.clientNumber)
+        if !state.isNamed { state.name(isNode: state.caller.nodeID != nil, in: clients) }
+        clients.close(state.clientNumber)
         state.replicaFeed?.connectionEnded()
         if let node = state.node { broker.siblings.nodeConnections.remove(node) }
         broker.serviceIfRunning(FetchService.self)?.remembered.connectionClosed(connection)
@@ -129,7 +133,10 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
             byteCount: frame.byteCount, client: state.clientNumber, span: tracer?.beginSpan(for: caller))
         // ApiVersions brings the library's name, and may come before the login.
         if !state.isNamed, api.key != .apiVersions { context.nameClient(state) }
-        broker.clients.noteRequest(api.key, byteCount: frame.byteCount, context.clientNumber)
+        // Produce is counted in one step with its batches.
+        if api.key != .produce {
+            clients.noteRequest(api.key, byteCount: frame.byteCount, context.clientNumber)
+        }
         if caller.nodeID != nil, ticket.connection.peerKind == .client, context.isFromNode {
             ticket.connection.noteNode()
         }

@@ -30,11 +30,6 @@ public struct TopicRules: SettingValue {
         fileprivate let prefix: String
         fileprivate let isExact: Bool
 
-        /// How far a value is outside of the range; 0 if it is within.
-        public func distance(of value: Int64) -> Int64 {
-            max(range.lowerBound.subtractingSaturated(value), value.subtractingSaturated(range.upperBound), 0)
-        }
-
         fileprivate func matches(_ topic: String) -> Bool {
             isExact ? topic.utf8.elementsEqual(prefix.utf8) : topic.utf8.starts(with: prefix.utf8)
         }

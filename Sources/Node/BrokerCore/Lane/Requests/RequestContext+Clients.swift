@@ -17,8 +17,8 @@ extension RequestContext {
         broker.clients.noteFetched(byteCount: byteCount, of: topic, clientNumber)
     }
 
-    /// - Parameter byteCount: of the response, with its length prefix.
-    @inline(__always)
+    /// For a response that has not passed the lane's `ResponseEncoder`.
+    /// - Parameter byteCount: with the length prefix.
     func noteSent(byteCount: Int) { broker.clients.add(byteCount, .sentBytes, clientNumber) }
 
     /// Counts the errors in the response.
