@@ -189,6 +189,7 @@ def test_saved_forms_give_the_same_plan_and_wrong_files_change_nothing(system):
         assert apply(system, address, save(COMMON), "--dry-run", status=3) == plan
     good = "settings: {log.retention.ms: 1d}\ntopics:\n  - name: fine\n"
     bomb = "x-0: &a0 [a, a]\n" + "".join(f"x-{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(29))
+    topic = "---" + STRIMZI.partition("---")[0]
     for rest, status, message in [
         (
             "  - {name: a, partition: 2}",
@@ -211,6 +212,10 @@ def test_saved_forms_give_the_same_plan_and_wrong_files_change_nothing(system):
         ("x-a: " + "[" * 100_000, 2, "line 4: values are nested more than 32 levels"),
         (bomb, 2, "with their aliases, the values take more than 64 MiB"),
         ("#" * (16 << 20), 2, "has more than 16"),
+        (topic.replace("KafkaTopic", "KafakTopic"), 2, 'Strimzi has no kind "KafakTopic"'),
+        (topic.replace("app_Events", ""), 2, "topicName has no value"),
+        ("---" + STRIMZI.replace("type: deny", "type: "), 2, "type has no value"),
+        ("acls: [{user: a, resource: cluster, operations: all, host: 10.0.0.0/8}]", 1, "is a network"),
         ("users: [{name: bob}]", 1, "line 4: user bob has no password: the variable PASSWORD_BOB"),
         ("  - {name: wide, partitions: 1}", 1, "line 4: topic wide has 2 partitions"),
         ("  - {name: wide, replicas: 2}", 1, "line 4: topic wide: "),
@@ -267,6 +272,21 @@ def test_only_things_with_the_prefix_are_deleted(system):
     assert after.count("user: app-me") == 4 and "PASSWORD_APP_ME" in after and "PASSWORD_APP_NODE" in after
     assert after.count("retention.ms: -1") == 1 and "name: dlq.app-kept-jobs" in after
     assert "__consumer_offsets" in dmq(system, f"topic list --internal -b {address}")
+
+
+def test_what_stays_beside_the_file_is_named_and_kept(system):
+    address = system.broker(OPEN | SMALL).address
+    access = "acls: [{{user: ann, resource: 'topic:{}', operations: read}}]"
+    apply(system, address, access.format("*") + "\nqueues: [{name: shop-q, topic: app-foreign}]")
+    assert "user ann keeps ACLs" in apply(system, address, access.format("one"))
+    defaults = "settings: {log.retention.ms: 1s, message.max.bytes: 2MB}"
+    assert "log.retention.ms differs from the file, and stays" in apply(
+        system, address, defaults, "--only-create"
+    )
+    assert "message.max.bytes" in export(system, address) and "log.retention" not in export(system, address)
+    others = STRIMZI + "---\nqueues: [{name: other}]\nquotas: [{user: a, x-why: b, producer_byte_rate: 1MB}]"
+    refused = apply(system, address, others, "--prune shop-", status=1, PASSWORD_WRITER="x")
+    assert "topic app-foreign would be deleted with queue shop-q" in refused
 
 
 def test_passwords_are_compared_by_a_login_and_secrets_are_not_shown(system):

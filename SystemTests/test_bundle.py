@@ -67,6 +67,7 @@ def test_the_archive_is_standard_and_private_and_replaces_nothing(system):
     assert "t" in [topic["topic"] for topic in bundle.lines("topics.jsonl")]
     assert ("t", "7200000") in [(one["topic"], one["value"]) for one in bundle.lines("topic-settings.jsonl")]
     assert bundle.lines("group-offsets.jsonl")[0]["offsets"][0]["committed"] == 0
+    assert ["dmq"] in [one["clientIds"]["names"] for one in bundle.lines("clients.json")[0]["clients"]]
     assert "dmq_build_info" in bundle.files["nodes/1/metrics.txt"]
     (machine,) = bundle.lines("nodes/1/machine.json")
     assert (machine["kernel"], machine["directories"][0]["path"]) == (os.uname().release, str(site.data))

@@ -44,7 +44,11 @@ def test_among_50_clients_the_costly_and_the_throttled_ones_are_named_first(syst
     cluster = Cluster(system, FIXED_LEADERS)
     start_mixed_clients(cluster)
     rest = Rest(cluster.addresses[2])
-    expected = {"small-batches": "eager", "short-connections": "kafka-python-producer-*", "throttled": "capped"}
+    expected = {
+        "small-batches": "eager",
+        "short-connections": "kafka-python-producer-*",
+        "throttled": "capped",
+    }
 
     def has_all_advice(report):
         return {code: one["client"] for code, one in first_advice(report).items()} == expected and report
@@ -79,7 +83,10 @@ def test_the_counters_agree_with_the_statistics_of_librdkafka(system):
     reports = {"writer": [], "reader": []}
 
     def settings(name):
-        statistics = {"statistics.interval.ms": 100, "stats_cb": lambda s: reports[name].append(json.loads(s))}
+        statistics = {
+            "statistics.interval.ms": 100,
+            "stats_cb": lambda s: reports[name].append(json.loads(s)),
+        }
         return {**cluster.client_settings, "client.id": name, **statistics}
 
     def agrees(name, client, figures):
@@ -111,7 +118,9 @@ def test_the_counters_agree_with_the_statistics_of_librdkafka(system):
     with contextlib.closing(Consumer(settings("reader") | small)) as consumer:
         consumer.assign([TopicPartition("orders", partition, 0) for partition in range(6)])
         records = []
-        eventually(lambda: records.extend(consumer.consume(RECORD_COUNT, 0.2)) or len(records) >= RECORD_COUNT)
+        eventually(
+            lambda: records.extend(consumer.consume(RECORD_COUNT, 0.2)) or len(records) >= RECORD_COUNT
+        )
         eventually(lambda: agrees("reader", consumer, of_network))
     fetched = row(cluster, "reader")["counts"]["fetchedBytes"]
     assert fetched == pytest.approx(written["counts"]["producedBytes"], rel=0.02)

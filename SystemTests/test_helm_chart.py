@@ -435,6 +435,7 @@ def test_settings_restart_the_pods_and_more_replicas_do_not(system):
         ({"affinity": {"antiAffinity": {}}}, "antiAffinity"),
         ({"service": {"annotation": {}}}, "'annotation' not allowed"),
         ({"allowRemoval": ["logins"]}, "allowRemoval"),
+        ({"apply": {"definitions": {"topics": [{"name": "t", "settings": {"a": None}}]}}}, "without a value"),
     ],
 )
 def test_values_that_cannot_work_are_refused(system, values, message):

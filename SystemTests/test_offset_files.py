@@ -52,8 +52,10 @@ class Offsets:
     def state(self, group):
         """As the coordinator has it, without dmq's commands."""
         answer = eventually(
-            lambda: (one := ask(self.address, "offset_fetch", 5, group_id=group, topics=None)).error_code == 0
-            and one
+            lambda: (
+                (one := ask(self.address, "offset_fetch", 5, group_id=group, topics=None)).error_code == 0
+                and one
+            )
         )
         return {
             (topic.name, it.partition_index): (it.committed_offset, it.committed_leader_epoch, it.metadata)

@@ -56,7 +56,9 @@ def test_each_way_to_create_or_change_a_topic_is_refused_with_the_rule(system):
 
     def alter(name, setting, value):
         entry = ConfigEntry(setting, value, incremental_operation=AlterConfigOpType.SET)
-        return broken_rule(admin.incremental_alter_configs([ConfigResource("topic", name, incremental_configs=[entry])]))
+        return broken_rule(
+            admin.incremental_alter_configs([ConfigResource("topic", name, incremental_configs=[entry])])
+        )
 
     assert create("prod.a", 1, 1, config={"min.insync.replicas": "2"}) == RULES[0]
     assert create("prod.a", 1, replica_assignment=[[1]], config={"min.insync.replicas": "2"}) == RULES[0]
@@ -79,13 +81,19 @@ def test_each_way_to_create_or_change_a_topic_is_refused_with_the_rule(system):
     assert RULES[3] in cluster.dmq("config", "set", "--broker", "all", "log.retention.ms=60d", status=1)
     assert RULES[3] in cluster.dmq("config", "set", "--broker", 2, "log.retention.ms=60d", status=1)
     assert RULES[2] in cluster.dmq("queue", "create", "jobs", "--partitions", 9, status=1)
-    assert RULES[2] in str(Rest(cluster.addresses[2]).post("metadata/topics", {"topicName": "r", "numPartitions": 9}, 400))
-    assert "for all brokers" in cluster.dmq("config", "set", "--broker", 2, "dmq.topic.rules=*:replicas=1", status=1)
+    assert RULES[2] in str(
+        Rest(cluster.addresses[2]).post("metadata/topics", {"topicName": "r", "numPartitions": 9}, 400)
+    )
+    assert "for all brokers" in cluster.dmq(
+        "config", "set", "--broker", 2, "dmq.topic.rules=*:replicas=1", status=1
+    )
     cluster.dmq("config", "set", "--broker", "all", "log.retention.ms=20d")
 
     set_rules(cluster, ["*:partitions=100.."])
     for address in map(cluster.addresses.get, cluster.nodes):
-        (topic,) = ask(address, "metadata", 4, topics=[{"name": "new"}], allow_auto_topic_creation=True).topics
+        (topic,) = ask(
+            address, "metadata", 4, topics=[{"name": "new"}], allow_auto_topic_creation=True
+        ).topics
         assert topic.error_code == KafkaError.POLICY_VIOLATION
     # The coordinator's topic has four partitions.
     cluster.dmq("consume", "prod.a", "-e", "--group", "readers")

@@ -88,7 +88,11 @@ package enum ClientOptions {
     package static func connectionWords(_ command: ParsedCommand, hidesSecrets: Bool) -> [String] {
         let names = ["bootstrap", "profile", "config", "client-id", "timeout"].filter(command.has)
         // Only --command-config means the same to all commands.
-        let words = names.map { "--\($0 == "config" ? "command-config" : $0)=\(command.text($0))" }
+        let words = names.map { name in
+            // A pipe of the shell is gone when the printed command is run.
+            let isGone = hidesSecrets && name == "config" && command.text(name).hasPrefix("/dev/")
+            return "--\(name == "config" ? "command-config" : name)=\(isGone ? "..." : command.text(name))"
+        }
         return words
             + command.texts("client-property").flatMap { pair -> [String] in
                 let name = String(((try? RpkHabits.property(pair)) ?? pair).prefix { $0 != "=" })

@@ -1,11 +1,13 @@
 internal import Base
 internal import ClusterDefinition
+internal import ClusterMetadata
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
 @_spi(Commands) internal import DMQClient
 internal import KafkaProtocol
+internal import Security
 internal import Settings
 
 /// Has the cluster validate a plan, and shows its consequences with the previews of the single commands.
@@ -52,6 +54,7 @@ struct PlanCheck {
         for quota in plan.quotas {
             try await check(quota.origin) { try await alter(quota, onlyValidates: true) }
         }
+        try await check(nil) { try await checkNetworks() }
         for name in plan.deletedTopics {
             try await check(nil) { try await ProtectedTopics.check([name], "delete it", admin) }
         }
@@ -64,6 +67,16 @@ struct PlanCheck {
             }
         }
         return problems
+    }
+
+    private func checkNetworks() async throws {
+        guard let entry = plan.newAccess.first(where: \.host.isNetwork) else { return }
+        let name = ClusterFeature.metadataVersion.rawValue
+        let level = try await admin.describeFeatures().first { $0.name == name }?.level ?? 0
+        if MetadataVersion(level).hasNetworks { return }
+        throw CommandFailure(
+            "the host \(entry.host.text) of an ACL is a network, which needs \(name) "
+                + "\(MetadataVersion.withNetworks); name the addresses, or upgrade the feature")
     }
 
     /// A refusal with the line of the setting that it names, or else with that of the whole definition.

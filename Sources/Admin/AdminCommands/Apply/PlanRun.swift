@@ -33,8 +33,10 @@ struct PlanRun {
             }
             for user in plan.users where user.name != caller { try await change(user) }
             for quota in plan.quotas { try await check.alter(quota, onlyValidates: false) }
-            if !plan.newAccess.isEmpty {
-                for result in try await admin.createAccess(plan.newAccess) { try result.get() }
+            // An allowance must never be in force without the denials that limit it.
+            for entries in [plan.newAccess.filter(\.isDenial), plan.newAccess.filter { !$0.isDenial }]
+            where !entries.isEmpty {
+                for result in try await admin.createAccess(entries) { try result.get() }
             }
             try await delete()
             for user in plan.users where user.name == caller { try await change(user) }
@@ -85,9 +87,9 @@ struct PlanRun {
             }
         }
         try require(refusals)
-        // A user goes before its ACLs, so that it never works without its denials.
+        // A user goes first, and denials last, so that nothing is allowed meanwhile that they limit.
         for user in plan.deletedUsers { try await UserCommand.remove(user, admin) }
-        for entry in plan.deletedAccess {
+        for entry in plan.deletedAccess.sorted(by: { !$0.isDenial && $1.isDenial }) {
             _ = try await admin.deleteAccess(
                 AccessControlQuery(
                     principal: entry.principal, host: entry.host, operation: .some(entry.operation),

@@ -10,6 +10,11 @@ extension FileReader {
         "requestPercentage": "request_percentage", "controllerMutationRate": "controller_mutation_rate",
     ]
 
+    private static let otherKinds = [
+        "Kafka", "KafkaBridge", "KafkaConnect", "KafkaConnectS2I", "KafkaConnector", "KafkaMirrorMaker",
+        "KafkaMirrorMaker2", "KafkaNodePool", "KafkaRebalance",
+    ]
+
     /// Reads an object of Kubernetes.
     mutating func readResource(_ resource: FileValue) throws(FileProblem) {
         let kind = try resource.required("kind").name()
@@ -24,6 +29,9 @@ extension FileReader {
                 $0.lowercased() == kind.lowercased() || kind.hasPrefix($0)
             }) {
                 throw resource.problem("the kind \(quotedText(kind)) is not known; did you mean \(meant)?")
+            }
+            if try version.text().hasPrefix("kafka.strimzi.io/"), !Self.otherKinds.contains(kind) {
+                throw resource.problem("Strimzi has no kind \(quotedText(kind))")
             }
             return file.notes.append("\(resource.origin): the kind \(quotedText(kind)) is skipped")
         }
@@ -44,6 +52,7 @@ extension FileReader {
             return
         }
         try spec?.checkKeys(["topicName", "partitions", "replicas", "config"])
+        try spec?.checkValues(of: ["topicName"])
         let topic = try spec?["topicName"]?.name() ?? name
         if isManaged { return try addTopic(topic, resource, spec, settingsKey: "config") }
         file.unmanagedTopics.insert(topic)
@@ -99,6 +108,9 @@ extension FileReader {
         try rule.checkKeys(["type", "resource", "host", "operation", "operations"])
         let resource = try rule.required("resource")
         try resource.checkKeys(["type", "name", "patternType"])
+        // A value that is lost must not widen the entry.
+        try rule.checkValues(of: ["type", "host"])
+        try resource.checkValues(of: ["patternType"])
         let type: ResourceType = try resource.required("type").choice([
             ("topic", .topic), ("group", .group), ("cluster", .cluster),
             ("transactionalId", .transactionalID),

@@ -228,7 +228,7 @@ public struct FileReader {
     private mutating func readAccess(_ item: FileValue) throws(FileProblem) {
         try item.checkKeys(["user", "operations", "resource", "literal", "host", "deny"])
         // A value that is lost must not widen the entry.
-        for entry in try item.entries() where entry.isAbsent { _ = try entry.text() }
+        try item.checkValues()
         let resource = try item.required("resource")
         var pattern = try resource.checked { try AclArguments.pattern(resource.name()) }
         if try item["literal"]?.flag() == true, pattern.kind == .prefixed {
@@ -242,7 +242,7 @@ public struct FileReader {
     private mutating func readQuota(_ item: FileValue) throws(FileProblem) {
         var (names, flags) = ([String: String](), [String]())
         var values: [(name: String, value: Double?)] = []
-        for entry in try item.entries() {
+        for entry in try item.entries() where !entry.key.hasPrefix("x-") {
             if QuotaText.kinds.contains(where: { $0.option == entry.key }) {
                 names[entry.key] = try entry.text()
             } else if QuotaText.kinds.contains(where: { $0.option + "-defaults" == entry.key }) {

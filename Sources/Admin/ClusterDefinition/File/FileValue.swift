@@ -95,6 +95,13 @@ struct FileValue {
         }
     }
 
+    /// Refuses keys without a value, for a mapping in which a default would mean something else.
+    func checkValues(of keys: [String]? = nil) throws(FileProblem) {
+        for entry in try entries() where entry.isAbsent && keys?.contains(entry.key) != false {
+            throw entry.problem("\(entry.key) has no value")
+        }
+    }
+
     /// The value of a key of a mapping, unless it is missing or null.
     subscript(key: String) -> FileValue? {
         guard case .mapping(let entries) = node.content, let entry = entries.first(where: { $0.key == key })

@@ -44,6 +44,8 @@ public struct ClusterState {
     /// The settings that were changed for all brokers.
     var settings: [ConfigEntry] = []
     var topics: NameDictionary<TopicState> = [:]
+    /// Whether there is any topic besides the internal ones. Only read for `onlyCreates`.
+    var hasTopics = false
     var users: [UserDescription] = []
     var access: [AccessControlEntry] = []
     var hasAuthorizer = true
@@ -66,11 +68,15 @@ public struct ClusterState {
     public init(for file: ClusterFile, _ options: PlanOptions, _ admin: Admin) async throws {
         let prunes = !options.prefixes.isEmpty
         if !file.settings.isEmpty { try await readSettings(admin) }
-        let hasTopics = !file.topics.isEmpty || !file.queues.isEmpty
-        let others = prunes && hasTopics ? try await Self.groupsWithSettings(admin) : []
+        if options.onlyCreates, !file.settings.isEmpty {
+            hasTopics = try await admin.describeTopics().keys.contains { !Self.isInternal($0) }
+        }
+        let definesTopics = !file.topics.isEmpty || !file.queues.isEmpty
+        let others = prunes && definesTopics ? try await Self.groupsWithSettings(admin) : []
         try await readQueues(Array(NameSet(file.queues.map(\.name) + others)), admin)
-        if hasTopics {
+        if definesTopics {
             var named = NameSet(file.topics.map(\.name) + file.queues.flatMap { [$0.topic, $0.letterTopic] })
+            named.formUnion(file.unmanagedTopics)
             for topic in queues.values.compactMap(\.letterTopic) { named.insert(topic) }
             try await readTopics(admin) { named.contains($0) || options.prunes($0) }
         }

@@ -82,6 +82,11 @@ extension Planner {
         }
         let (present, listed) = (Set(state.access), Set(file.access.map(\.entry)))
         plan.newAccess = file.access.map(\.entry).filter { !present.contains($0) }
+        let named = Set(listed.map(\.principal))
+        let others = state.access.filter { !listed.contains($0) && named.contains($0.principal) }
+        for name in NameSet(others.map(\.principal.name)).sorted() where !options.prunes(name) {
+            plan.notes.append("user \(name) keeps ACLs that the file does not have")
+        }
         for entry in state.access.sorted(by: { "\($0)" < "\($1)" })
         where !listed.contains(entry) && entry.principal != .everyone
             && prunes(user: entry.principal.name, "ACLs")

@@ -62,10 +62,17 @@ public struct Planner {
 
     private mutating func planSettings() {
         plan.settings = changes(file.settings, state.settings, .broker).filter { change in
-            let isLeft = options.onlyCreates && state.settings.contains { $0.name == change.name }
+            let isSet = state.settings.contains { $0.name == change.name }
+            let isLeft = options.onlyCreates && (isSet || state.hasTopics && Self.affectsRecords(change))
             if isLeft { plan.notes.append("the setting \(change.name) differs from the file, and stays") }
             return !isLeft
         }
+    }
+
+    /// Such a default changes the topics that exist, and may delete their records.
+    private static func affectsRecords(_ change: Plan.SettingChange) -> Bool {
+        guard case .set(let text) = change.change else { return false }
+        return ComparedSetting.all.contains { $0.value(in: [[change.name: text]]) != nil }
     }
 
     private mutating func changes(_ wanted: [SettingDefinition], _ own: [ConfigEntry], _ scope: SettingScope)
@@ -257,14 +264,14 @@ public struct Planner {
             $0.value.isQueue && options.prunes($0.key) && !listed.contains($0.key)
         }.keys.sorted()
         let deleted = NameSet(plan.deletedQueues)
-        for (name, topic) in wantedTopics {
+        for name in (wantedTopics.keys + file.unmanagedTopics).sorted() {
             guard let owner = state.topics[name]?.value(TopicSettings.queueOwner.name),
                 deleted.contains(owner)
             else { continue }
-            refuse(
-                topic.origin,
-                "topic \(name) would be deleted with queue \(owner); remove it from the file, or first run "
-                    + "dmq queue delete --keep-topics")
+            plan.problems.append(
+                (wantedTopics[name].map { "\($0.origin): " } ?? "")
+                    + "topic \(name) would be deleted with queue \(owner); remove it from the file, or first "
+                    + "run dmq queue delete --keep-topics")
         }
     }
 }

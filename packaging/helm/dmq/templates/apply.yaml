@@ -1,4 +1,8 @@
 {{- with (.Values.apply).definitions }}
+{{- /* Helm cannot tell a forgotten value from null, which would restore a default without a question. */}}
+{{- if regexMatch "(?m): null,?$" (toPrettyJson .) }}
+{{- fail "apply.definitions has a key without a value; give it one, or remove the key" }}
+{{- end }}
 {{- $name := include "dmq.name" $ }}
 {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-output-log-policy" "hook-failed"
   "helm.sh/hook-delete-policy" "before-hook-creation" }}
