@@ -219,7 +219,6 @@ def test_users_errors_and_topics_are_shown_only_to_who_may_describe_them(system)
 
     eventually(lambda: guesser.poll(0.1) >= 0 and of(admin, "guesser"))
     assert of(admin, "guesser")[0]["errorCodes"]["SASL_AUTHENTICATION_FAILED"] >= 1
-    del guesser
     assert of(admin, "creator")[0]["errorCodes"]["TOPIC_ALREADY_EXISTS"] == 2
     (written,) = of(admin, "writer")
     assert (written["topics"]["names"], written["counts"]["producedRecords"] >= 3) == (["payroll"], True)

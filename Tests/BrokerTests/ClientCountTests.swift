@@ -55,14 +55,14 @@ struct ClientCountTests {
                 let number = clients.open()
                 clients.noteRequest(.apiVersions, byteCount: 0, number)
                 requestCount += 1
-                open.append(clients.rename(number, to: name(id)))
+                open.append(clients.assign(number, to: name(id)))
             } else {
                 open.swapAt(Int(generator.next() % UInt64(open.count)), open.count - 1)
                 let number = open.removeLast()
                 if step % 2 == 0 {
                     clients.close(number)
                 } else {
-                    open.append(clients.rename(number, to: name(id)))
+                    open.append(clients.assign(number, to: name(id)))
                 }
             }
             mostOpen = max(mostOpen, open.count)
@@ -80,7 +80,7 @@ struct ClientCountTests {
     func flood() {
         let clients = LaneClients(laneCount: 8)
         for step in 0..<5_000 {
-            clients.close(clients.rename(clients.open(), to: name(step % 100 == 0 ? "steady" : "\(step)")))
+            clients.close(clients.assign(clients.open(), to: name(step % 100 == 0 ? "steady" : "\(step)")))
         }
         let index = clients.table.entries.firstIndex { $0.name?.clientID == "steady" }
         #expect(index.map { clients.table.counts[$0][.openedConnections] } == 50)

@@ -77,11 +77,19 @@ extension RecordBatchHeader {
         return magic == currentMagic
             ? BatchAttributes(rawValue: batch.bigEndianInteger(at: Field.attributes)).codec : nil
     }
+}
 
-    /// What the header of a batch claims, without any check; nil if the bytes are too few for one.
-    package static func summary(of batch: RawSpan) -> (codecNumber: UInt8, recordCount: Int32)? {
+/// What the header of a batch claims, read without any check. For counters.
+public struct BatchSummary {
+    /// The three bits that name the codec.
+    public let codecNumber: UInt8
+    public let recordCount: Int32
+
+    /// Nil if the bytes are too few for a header.
+    public init?(_ batch: RawSpan) {
+        typealias Field = RecordBatchHeader.Field
         guard batch.byteCount >= Field.records else { return nil }
-        let attributes = BatchAttributes(rawValue: batch.bigEndianInteger(at: Field.attributes))
-        return (attributes.codecNumber, batch.bigEndianInteger(at: Field.recordCount))
+        codecNumber = BatchAttributes(rawValue: batch.bigEndianInteger(at: Field.attributes)).codecNumber
+        recordCount = batch.bigEndianInteger(at: Field.recordCount)
     }
 }

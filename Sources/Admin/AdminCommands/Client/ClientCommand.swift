@@ -5,7 +5,7 @@ internal import CommandSupport
 @_spi(Commands) import DMQClient
 internal import KafkaProtocol
 
-/// `dmq client`: shows who causes the load of the cluster.
+/// `dmq client`: shows which clients cause the load of the cluster.
 enum ClientCommand {
     private enum Action: String, CommandAction { case list }
 
@@ -39,8 +39,9 @@ enum ClientCommand {
                         "since-start", .flag, summary: "show sums since each broker's start instead"),
                 ] + queryOptions(limit: ClientListing.Query.defaultLimit),
                 examples: [
-                    CommandExample("dmq client list --by user --sort bytes", "who moves the most data"),
-                    CommandExample("dmq client list --topic orders --by all", "who writes or reads a topic"),
+                    CommandExample(
+                        "dmq client list --by user --sort bytes", "the users that move the most data"),
+                    CommandExample("dmq client list --topic orders --by all", "the clients of a topic"),
                 ],
                 notes: [
                     "If the clients of a broker are missing, the broker is named, and the exit status is 1."

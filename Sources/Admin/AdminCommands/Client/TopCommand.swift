@@ -68,8 +68,8 @@ struct TopCommand {
         try output.flush()
     }
 
-    /// The terminal cuts what does not fit: wrapping is off, and "next line" never scrolls. Each screen leaves
-    /// the terminal in its usual state, so Ctrl-C needs no handler.
+    /// The terminal cuts what does not fit: wrapping is off, and "next line" never scrolls. Each screen
+    /// leaves the terminal in its usual state, so Ctrl-C needs no handler.
     private static func screen(_ lines: [String]) -> String {
         let (home, wrapOff, wrapOn) = ("\u{1B}[H", "\u{1B}[?7l", "\u{1B}[?7h")
         let (eraseLine, nextLine, eraseRest) = ("\u{1B}[2K", "\u{1B}[E", "\u{1B}[J")

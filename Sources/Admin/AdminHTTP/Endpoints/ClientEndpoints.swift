@@ -21,7 +21,7 @@ enum ClientEndpoints {
                     "sort", .choice(ClientListing.Order.allCases.map(\.rawValue)),
                     standard: Query().order.rawValue, "the figure of which the largest comes first"),
                 .query(
-                    "limit", .integer(0...10_000), standard: "\(Query.defaultLimit)", "the most rows to list"),
+                    "limit", .integer(0...10_000), standard: "\(Query.defaultLimit)", "the most rows"),
                 .query("client", .text, "only this client ID"), .query("user", .text, "only this user"),
                 .query("address", .text, "only from this IP address"),
                 .query("topic", .text, "only clients that have written or read this topic"),

@@ -73,6 +73,7 @@ public struct ClientActivity: Sendable {
 
     // MARK: Figures
 
+    /// The sum over the period.
     public func count(_ figure: ClientFigure) -> Int64 {
         figure.counters.reduce(0) { $0.addingSaturated(counts[$1.rawValue]) }
     }

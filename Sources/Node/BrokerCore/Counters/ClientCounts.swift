@@ -40,11 +40,11 @@ package struct ClientCounts: Sendable {
 
     @inline(__always)
     private mutating func addBatch(_ batch: RawSpan) {
-        guard let (codec, recordCount) = RecordBatchHeader.summary(of: batch) else { return }
+        guard let summary = BatchSummary(batch) else { return }
         // The counters are in the order of the codecs' numbers.
-        let index = ClientCounter.plainBatches.rawValue &+ Int(codec)
+        let index = ClientCounter.plainBatches.rawValue &+ Int(summary.codecNumber)
         if index <= ClientCounter.zstdBatches.rawValue { values[index] &+= 1 }
         self[.producedBytes] &+= batch.byteCount
-        self[.producedRecords] &+= Int(max(recordCount, 0))
+        self[.producedRecords] &+= Int(max(summary.recordCount, 0))
     }
 }

@@ -59,7 +59,7 @@ package final class LaneClients {
 
     /// Moves a connection to the entry of its name.
     /// - Parameter name: nil for another node.
-    func rename(_ old: ClientNumber, to name: ClientName?) -> ClientNumber {
+    func assign(_ old: ClientNumber, to name: ClientName?) -> ClientNumber {
         let number = name.map(entry) ?? .unlisted
         if number != .unlisted { table.entries[number.index].connectionCount += 1 }
         if old.index > ClientNumber.others.index, table.entries[old.index].name == nil {
@@ -70,7 +70,7 @@ package final class LaneClients {
         return number
     }
 
-    /// - Parameter number: one that `rename` has returned.
+    /// - Parameter number: one that `assign` has returned.
     func close(_ number: ClientNumber) {
         add(1, .closedConnections, number)
         leave(number)
@@ -183,7 +183,7 @@ package final class LaneClients {
 
     /// For a client whose connection is on another node.
     func noteErrors(_ codes: [ErrorCode], of name: ClientName) {
-        let number = rename(.unlisted, to: name)
+        let number = assign(.unlisted, to: name)
         noteErrors(codes, number)
         leave(number)
     }

@@ -1,17 +1,5 @@
 internal import ClusterMetadata
 
-/// What a client is limited in.
-package enum QuotaKind: String, Sendable, CaseIterable {
-    /// Bytes of produce requests a second.
-    case produce = "producer_byte_rate"
-    /// Bytes of fetched records a second.
-    case fetch = "consumer_byte_rate"
-    /// Time of the lanes that requests take, in percent of one lane.
-    case request = "request_percentage"
-    /// Partitions made and deleted a second (KIP-599).
-    case mutation = "controller_mutation_rate"
-}
-
 /// The clients that share a quota: all clients of a user, all users of a client ID, or one user's clients
 /// with one client ID.
 struct QuotaScope: Hashable, Sendable {

@@ -72,7 +72,7 @@ package final class ConnectionState {
 
     /// Counts the connection under its present name from now on. Other nodes are no clients.
     func name(isNode: Bool, in clients: LaneClients) {
-        clientNumber = clients.rename(clientNumber, to: isNode ? nil : ClientName(caller, software: software))
+        clientNumber = clients.assign(clientNumber, to: isNode ? nil : ClientName(caller, software: software))
         isNamed = true
     }
 
