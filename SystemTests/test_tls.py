@@ -8,6 +8,7 @@ import ssl
 import pytest
 
 from harness import AUTHORIZER, PLAIN_ADMIN, listener, make_certificates, stores
+from scripts.waiting import wait_for
 
 CLIENTS = ["kcat", "confluent-kafka", "kafka-python", "aiokafka"]
 
@@ -110,6 +111,22 @@ def test_the_certificate_of_a_client_is_its_identity_also_over_rest(system, cert
     make_certificates(system, certificates, "--user", "Bob")
     assert "AUTHORIZATION_FAILED" in create("second")
     assert "first" not in topics()
+    assert broker.stop() == 0
+
+
+def test_a_certificate_without_a_principal_is_refused_and_is_no_client(system, certificates):
+    rules = {"ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:^CN=(ann|127.*)$/$1/"}
+    broker = system.broker({"listeners": "SSL://127.0.0.1:0", **rules, **stores(certificates)})
+    options = ["-b", broker.address, "--command-config", certificates / "client.properties"]
+
+    def is_refused():
+        assert system.run(system.dmq, "topic", "list", "--timeout", "500ms", *options).status == 1
+        return "no principal for a certificate" in broker.log.read_text()
+
+    wait_for("the refusal", is_refused)
+    make_certificates(system, certificates, "--user", "ann")
+    listed = system.run(system.dmq, "client", "list", "--since-start", "--by", "user", *options).output
+    assert "ann" in listed and "ANONYMOUS" not in listed
     assert broker.stop() == 0
 
 
