@@ -22,7 +22,7 @@ OVER_PLAIN = {"sasl.enabled.mechanisms": "PLAIN", "listener.name.clients.plain.s
         ({"principal.builder.class": "io.strimzi.Builder"}, "sasl.oauthbearer.sub.claim.name"),
         ({"sasl.oauthbearer.jwt.validator.class": "a.B"}, "sasl.oauthbearer.expected.audience"),
         ({"ssl.engine.factory.class": "a.B"}, "ssl.keystore.location"),
-        ({"create.topic.policy.class.name": "a.B"}, "dmq acl add"),
+        ({"create.topic.policy.class.name": "a.B"}, "dmq.topic.rules"),
         ({PREFIX + "sasl.jaas.config": JAAS}, "oauth.valid.issuer.uri use sasl.oauthbearer.expected.issuer"),
         ({PREFIX + "sasl.jaas.config": JAAS, KEYS: "file:///keys"}, "set sasl.oauthbearer.expected.issuer"),
         (OVER_PLAIN, KEYS),
