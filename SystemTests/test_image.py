@@ -76,7 +76,9 @@ def test_the_entry_point_runs_all_commands_of_dmq_and_other_programs(host):
     commands = re.findall(r"^  ([a-z][a-z-]+)  ", node.run(*entry, "--help").output, re.MULTILINE)
     assert {"server", "help", "user", "quota"} <= set(commands)
     for command in commands:
-        assert f"dmq {command}" in node.run(*entry, command, "--help").output
+        # The image has a program of this name, which earlier images have run.
+        words = ["dmq", command] if command == "top" else [command]
+        assert f"dmq {command}" in node.run(*entry, *words, "--help").output
     assert node.run(*entry, "sh", "-c", "exit 7").status == 7
     assert node.run(*entry, "/usr/bin/id", "-u").output == "10092\n"
     assert "topic" in node.run(*entry, "topci").output

@@ -45,7 +45,7 @@ struct ClientCountTests {
         arguments: 1...4 as ClosedRange<UInt64>)
     func bounds(seed: UInt64) {
         var generator = SeededGenerator(seed: seed)
-        let clients = LaneClients(laneCount: 8)
+        var clients = LaneClients(laneCount: 8)
         var open: [ClientNumber] = []
         var (requestCount, mostOpen) = (0, 0)
         for step in 0..<20_000 {
@@ -78,7 +78,7 @@ struct ClientCountTests {
 
     @Test("A client that keeps reconnecting keeps its entry during a flood of other names")
     func flood() {
-        let clients = LaneClients(laneCount: 8)
+        var clients = LaneClients(laneCount: 8)
         for step in 0..<5_000 {
             clients.close(clients.assign(clients.open(), to: name(step % 100 == 0 ? "steady" : "\(step)")))
         }

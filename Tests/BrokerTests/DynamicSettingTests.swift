@@ -226,7 +226,8 @@ struct DynamicSettingTests {
             values[first.name] = own
         }
         let dynamic = onPlainNode(SettingTable.brokerSettings).filter { $0.updateMode != .readOnly }
-        #expect(Set(dynamic.map(\.name)) == Set(values.keys))
+        // One broker cannot have rules for topics. SystemTests/test_topic_rules.py changes them for all.
+        #expect(Set(dynamic.map(\.name)) == Set(values.keys).union([BrokerSettings.topicRules.name]))
         let own = "\(node.node.configuration.nodeID)"
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
             let context = value.context.mapValues { Optional($0) }

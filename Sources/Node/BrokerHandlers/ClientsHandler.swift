@@ -21,7 +21,7 @@ enum ClientsHandler {
         let time: UInt64
 
         init(_ broker: BrokerLane) {
-            (lane, table, time) = (broker.index, broker.clients.table, broker.core.lane.now)
+            (lane, table, time) = (broker.index, broker.core.metrics.clients.table, broker.core.lane.now)
         }
     }
 

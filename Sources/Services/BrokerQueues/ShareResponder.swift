@@ -100,6 +100,7 @@ struct ShareResponder {
         }
         context.countErrors(body.errorCodes)
         context.broker.encoder.encode(body, for: context) { bytes, splices in
+            context.noteSent(bytes, splices)
             let own = IOBuffer(byteCount: bytes.byteCount)
             own.copy(bytes, to: 0)
             var payload = OutboundPayload()

@@ -11,14 +11,15 @@ struct ClientNumber: Equatable, Sendable {
     static let others = ClientNumber(index: 1)
 }
 
-/// What the clients of one lane's connections have sent and received. Touched by the lane only.
+/// What the clients of one lane's connections have sent and received. It is a part of
+/// `LaneMetrics`, because each use of a further object would be counted twice.
 ///
 /// A connection begins with counters of its own. Once its `ClientName` is known, it shares those of that
 /// name, which outlast it. Counting adds to an array, and neither allocates nor hashes.
 ///
 /// A request keeps the number of its connection. If that has closed and its entry is given to another client
 /// before the response, the response is counted for that client. It takes hundreds of new names meanwhile.
-package final class LaneClients {
+package struct LaneClients {
     /// All entries at one moment. Copies share their memory until the lane counts again.
     package struct Table: Sendable {
         package fileprivate(set) var entries = [ClientEntry](repeating: ClientEntry(), count: 2)
@@ -50,7 +51,7 @@ package final class LaneClients {
     // MARK: Connections
 
     /// - Returns: counters for a new connection alone.
-    func open() -> ClientNumber {
+    mutating func open() -> ClientNumber {
         let number = newEntry()
         table.entries[number.index].connectionCount = 1
         add(1, .openedConnections, number)
@@ -59,8 +60,8 @@ package final class LaneClients {
 
     /// Moves a connection to the entry of its name.
     /// - Parameter name: nil for another node.
-    func assign(_ old: ClientNumber, to name: ClientName?) -> ClientNumber {
-        let number = name.map(entry) ?? .unlisted
+    mutating func assign(_ old: ClientNumber, to name: ClientName?) -> ClientNumber {
+        let number = name.map { entry(of: $0) } ?? .unlisted
         if number != .unlisted { table.entries[number.index].connectionCount += 1 }
         if old.index > ClientNumber.others.index, table.entries[old.index].name == nil {
             merge(old, into: number)
@@ -71,14 +72,15 @@ package final class LaneClients {
     }
 
     /// - Parameter number: one that `assign` has returned.
-    func close(_ number: ClientNumber) {
+    mutating func close(_ number: ClientNumber) {
         add(1, .closedConnections, number)
         leave(number)
     }
 
-    private func entry(of name: ClientName) -> ClientNumber {
+    private mutating func entry(of name: ClientName) -> ClientNumber {
         if let known = numbers[name] {
-            table.entries[known.index].wasReused = table.entries[known.index].isQueued
+            let isQueued = table.entries[known.index].isQueued
+            table.entries[known.index].wasReused = isQueued
             return known
         }
         while numbers.count >= nameLimit {
@@ -90,7 +92,7 @@ package final class LaneClients {
         return number
     }
 
-    private func newEntry() -> ClientNumber {
+    private mutating func newEntry() -> ClientNumber {
         let number = free.popLast() ?? ClientNumber(index: table.entries.count)
         if number.index == table.entries.count {
             table.entries.append(ClientEntry())
@@ -104,7 +106,7 @@ package final class LaneClients {
         return number
     }
 
-    private func leave(_ number: ClientNumber) {
+    private mutating func leave(_ number: ClientNumber) {
         let index = number.index
         if number == .unlisted { return }
         invariant(table.entries[index].connectionCount > 0, "a connection leaves an entry twice")
@@ -118,7 +120,7 @@ package final class LaneClients {
 
     /// Shortens the queue, or lets a client that keeps reconnecting pass a flood of other names.
     /// - Returns: false if the queue was empty.
-    private func removeIdleEntry() -> Bool {
+    private mutating func removeIdleEntry() -> Bool {
         guard let number = idle.removeFirst() else { return false }
         let wasReused = exchange(&table.entries[number.index].wasReused, with: false)
         if table.entries[number.index].connectionCount > 0 {
@@ -133,8 +135,9 @@ package final class LaneClients {
     }
 
     /// Frees an entry, and keeps its counts in another.
-    private func merge(_ number: ClientNumber, into target: ClientNumber) {
-        table.counts[target.index].add(table.counts[number.index])
+    private mutating func merge(_ number: ClientNumber, into target: ClientNumber) {
+        let counts = table.counts[number.index]
+        table.counts[target.index].add(counts)
         for (code, count) in exchange(&table.entries[number.index], with: ClientEntry()).errors {
             table.entries[target.index].noteError(code, count: count)
         }
@@ -144,18 +147,19 @@ package final class LaneClients {
     // MARK: Requests
 
     @inline(__always)
-    func add(_ amount: Int, _ counter: ClientCounter, _ number: ClientNumber) {
+    mutating func add(_ amount: Int, _ counter: ClientCounter, _ number: ClientNumber) {
         table.counts[number.index][counter] &+= amount
     }
 
     @inline(__always)
-    func noteRequest(_ api: WireAPI?, byteCount: Int, _ number: ClientNumber) {
+    mutating func noteRequest(_ api: WireAPI?, byteCount: Int, _ number: ClientNumber) {
         table.counts[number.index].addRequest(api, byteCount: byteCount)
     }
 
     /// - Parameter frame: the bytes from which the request was decoded.
     @inline(__always)
-    func noteProduced(_ request: inout FlatProduceRequest, _ frame: RawSpan, _ number: ClientNumber) {
+    mutating func noteProduced(_ request: inout FlatProduceRequest, _ frame: RawSpan, _ number: ClientNumber)
+    {
         for index in request.topics.indices
         where !table.entries[number.index].isLastTopic(request.topics[index].name) {
             noteTopic(request.topics[index].name, number)
@@ -164,17 +168,17 @@ package final class LaneClients {
     }
 
     @inline(__always)
-    func noteFetched(byteCount: Int, of topic: String, _ number: ClientNumber) {
+    mutating func noteFetched(byteCount: Int, of topic: String, _ number: ClientNumber) {
         add(byteCount, .fetchedBytes, number)
         if !table.entries[number.index].isLastTopic(topic) { noteTopic(topic, number) }
     }
 
     @inline(never)
-    private func noteTopic(_ topic: String, _ number: ClientNumber) {
+    private mutating func noteTopic(_ topic: String, _ number: ClientNumber) {
         table.entries[number.index].noteTopic(topic)
     }
 
-    func noteErrors(_ codes: [ErrorCode], _ number: ClientNumber) {
+    mutating func noteErrors(_ codes: [ErrorCode], _ number: ClientNumber) {
         for code in codes where code != .none {
             add(1, .errors, number)
             table.entries[number.index].noteError(code)
@@ -182,13 +186,13 @@ package final class LaneClients {
     }
 
     /// For a client whose connection is on another node.
-    func noteErrors(_ codes: [ErrorCode], of name: ClientName) {
+    mutating func noteErrors(_ codes: [ErrorCode], of name: ClientName) {
         let number = assign(.unlisted, to: name)
         noteErrors(codes, number)
         leave(number)
     }
 
-    func notePause(_ pause: QuotaPause, _ number: ClientNumber, now: UInt64) {
+    mutating func notePause(_ pause: QuotaPause, _ number: ClientNumber, now: UInt64) {
         table.entries[number.index].notePause(pause, now: now)
     }
 }

@@ -16,6 +16,8 @@ package final class LaneMetrics {
     private var numbers: [TopicID: Int] = [:]
     package private(set) var counts = Counts()
     package var rackTraffic = RackTrafficTable()
+    /// `BrokerLane` replaces it with one that has the lane's share of the node's entries.
+    package var clients = LaneClients(laneCount: 1)
     private var trafficOfDeletedTopics = TopicTraffic()
     /// When the last request had its response.
     private(set) var lastEnd: UInt64 = 0
@@ -154,19 +156,20 @@ package final class LaneMetrics {
     // MARK: Requests
 
     /// A request is taken up.
-    /// - Parameters:
-    ///   - api: its key.
-    ///   - arrival: when the lane's turn began.
-    func noteStart(_ api: UInt8, arrival: UInt64) {
+    /// - Parameter arrival: when the lane's turn began.
+    func noteStart(_ api: WireAPI, arrival: UInt64, byteCount: Int, _ client: ClientNumber) {
+        // Produce is counted in one step with its batches.
+        if api != .produce { clients.noteRequest(api, byteCount: byteCount, client) }
         let start = clock.start(turn: arrival)
-        counts.queueing.record(Int(start - arrival), row: Int(api))
+        counts.queueing.record(Int(start - arrival), row: Int(UInt8(truncatingIfNeeded: api.rawValue)))
     }
 
     /// A request has its response.
     /// - Parameters:
     ///   - arrival: as for `noteStart`.
     ///   - turn: when the present turn began.
-    func noteResponse(_ api: UInt8, arrival: UInt64, turn: UInt64) {
+    func noteResponse(_ api: UInt8, arrival: UInt64, turn: UInt64, byteCount: Int, _ client: ClientNumber) {
+        clients.add(byteCount, .sentBytes, client)
         lastEnd = clock.end(arrival: arrival, turn: turn)
         counts.requests.record(Int(lastEnd - min(arrival, lastEnd)), row: Int(api))
     }

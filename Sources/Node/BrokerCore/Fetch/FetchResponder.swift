@@ -46,10 +46,7 @@ final class FetchResponder {
             if let slice = item.slice {
                 told.token = regions.count
                 told.byteCount = slice.byteCount
-                count(slice, of: item, core.metrics, options)
-                if !isFollower {
-                    context.noteFetched(byteCount: slice.byteCount, of: item.topicPartition.topic)
-                }
+                count(slice, of: item, core.metrics, options, context.clientNumber)
                 regions.append(FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
             }
             if error != .none, let leader = hints.leader(of: item.topicPartition, after: error) {
@@ -104,9 +101,12 @@ final class FetchResponder {
     }
 
     /// Counts records on their way out.
-    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, _ options: FetchOptions)
-    {
+    private func count(
+        _ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, _ options: FetchOptions,
+        _ client: ClientNumber
+    ) {
         if options.replica != nil { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
+        metrics.clients.noteFetched(byteCount: slice.byteCount, of: item.topicPartition.topic, client)
         let first = max(item.asked.fetchOffset, slice.firstOffset)
         metrics.noteFetch(
             topic: item.answer.topicNumber, recordCount: Int(slice.nextOffset - first),

@@ -43,7 +43,6 @@ package final class BrokerLane: @unchecked Sendable {
     let memory: RequestMemory
     package let encoder: ResponseEncoder
     package let quotas: LaneQuotas
-    package let clients: LaneClients
     /// Bounds the log lines about refused requests.
     package let refusals: BoundedLog
     /// The same for requests of other nodes, which would displace those of clients after each failover.
@@ -110,8 +109,8 @@ package final class BrokerLane: @unchecked Sendable {
         audit = AuditLog(core.logger)
         workers = shared.workers
         memory = RequestMemory()
-        clients = LaneClients(laneCount: siblings.transportLanes.count)
-        encoder = ResponseEncoder(core.logger, clients)
+        core.metrics.clients = LaneClients(laneCount: siblings.transportLanes.count)
+        encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
         nodeRefusals = BoundedLog(core.logger)
         storage = StorageTurns(core.lane, logLane)
@@ -166,7 +165,7 @@ package final class BrokerLane: @unchecked Sendable {
 
     func makePermanent() {
         Permanent.make(self, controller, memory, memory.names, encoder, quotas, handover, storage)
-        Permanent.make(messenger, messenger.streams, core, core.metrics, core.racks, core.coldReads, clients)
+        Permanent.make(messenger, messenger.streams, core, core.metrics, core.racks, core.coldReads)
         core.replicas.makePermanent()
         for service in services {
             Permanent.make(service)

@@ -30,10 +30,11 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     /// `acks=1` waits for followers during a handover. Kafka ignores its time-out, so clients may send 0.
     private static let leastLeaderTimeoutMilliseconds: Int64 = 30_000
     /// The approximate size of the object without its lists.
-    private static let memoryByteCount = 192
+    private static let memoryByteCount = 200
 
     private let broker: BrokerLane
     private let service: ProduceService
+    private let metrics: LaneMetrics
     /// The handler decodes into this before `start`, which overwrites all of it and reuses its lists.
     var request = FlatProduceRequest()
     /// Nil between requests. Not part of `produce`, because other lanes read it while this one changes that.
@@ -43,6 +44,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     init(_ broker: BrokerLane) {
         self.broker = broker
         service = broker.service(ProduceService.self)
+        metrics = broker.core.metrics
     }
 
     var context: RequestContext {
@@ -53,7 +55,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     /// Counts the decoded request for its client, whatever becomes of it.
     @inline(never)
     func countRequest(_ frame: RawSpan, _ client: ClientNumber) {
-        broker.clients.noteProduced(&request, frame, client)
+        metrics.clients.noteProduced(&request, frame, client)
     }
 
     /// - Parameter frame: holds the record batches, which are passed on without a copy.
@@ -191,9 +193,9 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         } else {
             acknowledge(context)
         }
-        broker.core.metrics.noteProduced(arrival: context.arrival)
+        metrics.noteProduced(arrival: context.arrival)
         if produce.options.acks != .none && !hasTimedOut {
-            produce.waits.note(in: broker.core.metrics, arrival: context.arrival)
+            produce.waits.note(in: metrics, arrival: context.arrival)
         }
         retire(context)
     }

@@ -67,7 +67,7 @@ final class ForwardedRequest: @unchecked Sendable {
                 let lanes = context.broker.siblings.transportLanes
                 LaneBarrier.wait(for: lanes, then: context.core.lane) { [context] in
                     context.ticket.complete(copying: response.span.bytes)
-                    context.noteSent(byteCount: MessageWriter.lengthPrefixByteCount + response.count)
+                    context.sentByteCount = MessageWriter.lengthPrefixByteCount + response.count
                     context.noteResponse()
                 }
             }

@@ -16,7 +16,6 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     private let broker: BrokerLane
     private let core: LaneCore
-    private let clients: LaneClients
     private let apis: APITable
     /// Samples requests for traces; nil without a collector.
     private let tracer: (any RequestTracer)?
@@ -34,7 +33,6 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
         gate = AuthenticationGate(broker, listener: listener, authentication)
         self.broker = broker
         core = broker.core
-        clients = broker.clients
         apis = broker.siblings.apis
         tracer = broker.hooks.tracer
         self.listener = listener
@@ -47,7 +45,8 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
         if connection.isClosed { return }
         connection.context = ConnectionState(
             connection, openedAt: core.lane.timeSource.monotonicNanoseconds(),
-            isWatched: advertised != nil && !connection.isWithinProcess, clientNumber: clients.open(),
+            isWatched: advertised != nil && !connection.isWithinProcess,
+            clientNumber: core.metrics.clients.open(),
             principals: principals, authentication(of: connection))
         if core.configuration.security.listeners[listener] != nil, !connection.isWithinProcess {
             connection.awaitLogin(milliseconds: core.settings[BrokerSettings.loginMilliseconds])
@@ -97,8 +96,8 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
         guard let state = connection.context as? ConnectionState else { return }
-        if !state.isNamed { state.name(isNode: state.caller.nodeID != nil, in: clients) }
-        clients.close(state.clientNumber)
+        if !state.isNamed { state.name(isNode: state.caller.nodeID != nil, in: core.metrics) }
+        core.metrics.clients.close(state.clientNumber)
         state.replicaFeed?.connectionEnded()
         if let node = state.node { broker.siblings.nodeConnections.remove(node) }
         broker.serviceIfRunning(FetchService.self)?.remembered.connectionClosed(connection)
@@ -133,15 +132,12 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
             byteCount: frame.byteCount, client: state.clientNumber, span: tracer?.beginSpan(for: caller))
         // ApiVersions brings the library's name, and may come before the login.
         if !state.isNamed, api.key != .apiVersions { context.nameClient(state) }
-        // Produce is counted in one step with its batches.
-        if api.key != .produce {
-            clients.noteRequest(api.key, byteCount: frame.byteCount, context.clientNumber)
-        }
         if caller.nodeID != nil, ticket.connection.peerKind == .client, context.isFromNode {
             ticket.connection.noteNode()
         }
         if let id = caller.nodeID, state.node == nil { register(state, ofNode: id, context) }
-        core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)
+        core.metrics.noteStart(
+            api.key, arrival: context.arrival, byteCount: frame.byteCount, context.clientNumber)
         guard api.versions.contains(parsed.header.apiVersion) else {
             if api.key == .apiVersions { return APIVersionsHandler.answerUnsupported(context) }
             return refuse(

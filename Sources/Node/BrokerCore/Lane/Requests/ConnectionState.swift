@@ -71,8 +71,9 @@ package final class ConnectionState {
     }
 
     /// Counts the connection under its present name from now on. Other nodes are no clients.
-    func name(isNode: Bool, in clients: LaneClients) {
-        clientNumber = clients.assign(clientNumber, to: isNode ? nil : ClientName(caller, software: software))
+    func name(isNode: Bool, in metrics: LaneMetrics) {
+        let name = isNode ? nil : ClientName(caller, software: software)
+        clientNumber = metrics.clients.assign(clientNumber, to: name)
         isNamed = true
     }
 

@@ -9,7 +9,7 @@ package import Transport
 /// hold the bytes of the request, so it may wait for long. A class, because it goes from hand to hand.
 package final class RequestContext: @unchecked Sendable {
     // @unchecked: changed by `make` and `setRetryToken` only, before other threads refer to it. Only the
-    // connection's lane uses `clientNumber`.
+    // connection's lane uses `clientNumber` and `sentByteCount`.
 
     /// About the memory that one takes.
     private static let memoryByteCount = 256
@@ -27,6 +27,8 @@ package final class RequestContext: @unchecked Sendable {
     package private(set) var arrival: UInt64
     /// Where the request and its response are counted.
     var clientNumber: ClientNumber
+    /// The size of the response with its length prefix, until `noteResponse` has counted it.
+    var sentByteCount = 0
     /// How long the client is paused for this produce request, which was counted on arrival.
     private let producePause: QuotaPause
     /// The header of the Envelope in which another node has forwarded the request.
@@ -155,7 +157,7 @@ package final class RequestContext: @unchecked Sendable {
             let writer = outcome.writer
             let bytes = writer.span
             ticket.complete(copying: bytes.extracting(MessageWriter.lengthPrefixByteCount..<bytes.byteCount))
-            noteSent(byteCount: bytes.byteCount)
+            sentByteCount = bytes.byteCount
             noteResponse()
         }
     }
@@ -169,7 +171,9 @@ package final class RequestContext: @unchecked Sendable {
 
     /// The ticket is completed.
     package func noteResponse() {
-        core.metrics.noteResponse(ticket.kind, arrival: arrival, turn: core.lane.now)
+        core.metrics.noteResponse(
+            ticket.kind, arrival: arrival, turn: core.lane.now, byteCount: sentByteCount, clientNumber)
+        sentByteCount = 0
         span?.end(self)
     }
 
@@ -209,6 +213,7 @@ package final class RequestContext: @unchecked Sendable {
         broker.encoder.encode(body, for: self) { bytes, splices in
             invariant(splices.isEmpty, "a response with record batches but without their files")
             guard let envelope else {
+                noteSent(bytes, splices)
                 ticket.complete(copying: bytes)
                 return noteResponse()
             }
@@ -227,6 +232,7 @@ package final class RequestContext: @unchecked Sendable {
         span?.noteFetched(regions)
         if regions.isEmpty { return send(body) }
         broker.encoder.encode(body, for: self) { bytes, splices in
+            noteSent(bytes, splices)
             if let frame = joined(bytes, splices, regions) {
                 ticket.complete(framed: frame)
                 return noteResponse()

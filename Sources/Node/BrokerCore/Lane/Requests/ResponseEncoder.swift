@@ -6,7 +6,6 @@ internal import Transport
 package final class ResponseEncoder {
     private var writer = MessageWriter(capacity: 4096)
     private let logger: Logger
-    private let clients: LaneClients
     /// Memory for the next acknowledgement; always empty.
     var appends: [ProduceAcknowledgement.Append] = []
     /// Memory for the next response that is sent in pieces; always empty.
@@ -15,10 +14,7 @@ package final class ResponseEncoder {
     /// A buffer that one large response has extended is not kept.
     private static let keptByteCount = 1 << 20
 
-    init(_ logger: Logger, _ clients: LaneClients) {
-        self.logger = logger
-        self.clients = clients
-    }
+    init(_ logger: Logger) { self.logger = logger }
 
     /// Ends the connection of a request whose response cannot be encoded.
     func fail(_ context: RequestContext, _ error: ProtocolError) {
@@ -38,7 +34,6 @@ package final class ResponseEncoder {
         do throws(ProtocolError) {
             try own.writeResponse(
                 body, version: context.version, correlationID: context.header.correlationID)
-            clients.add(own.totalByteCount, .sentBytes, context.clientNumber)
             let bytes = own.span
             send(bytes.extracting(MessageWriter.lengthPrefixByteCount..<bytes.byteCount), own.splices)
         } catch {

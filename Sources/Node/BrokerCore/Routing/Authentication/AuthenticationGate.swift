@@ -54,7 +54,8 @@ package final class AuthenticationGate {
         let input = ConnectionAuthentication.Input(parsed.apiKey)
         let reaction = authentication.reaction(to: input, now: now)
         if reaction != .serve {
-            broker.clients.noteRequest(parsed.apiKey, byteCount: frame.byteCount, state.clientNumber)
+            broker.core.metrics.clients.noteRequest(
+                parsed.apiKey, byteCount: frame.byteCount, state.clientNumber)
         }
         do throws(ProtocolError) {
             switch reaction {
