@@ -31,7 +31,7 @@ FEW, MANY = 16, 48
 REQUEST_COUNT = 20
 # Enough for the journal to open, which needs many small syncs side by side.
 WARM_UP_COUNT = 10
-SERIES_COUNT = 3
+SERIES_COUNT = 5
 # Two lanes, and no periodic work that visits all partitions. Valgrind does not know all of io_uring.
 SETTINGS = [
     *("dmq.lanes=2", "dmq.io.back.end=epoll", "dmq.log.level=error", "dmq.balancer.enable=false"),

@@ -63,7 +63,8 @@ static Bool waits_for_events(UInt call) {
 
 static void before_call(ThreadId thread, UInt call, UWord *arguments, UInt count) {
     Lane *lane = lane_of(thread);
-    if (lane && !lane->door && waits_for_events(call)) lane->door = lane->last_lock;
+    // A lane keeps its door for a poll without a time-out, so its last lock is another one then.
+    if (lane && !lane->door && waits_for_events(call) && (Int)arguments[3] != 0) lane->door = lane->last_lock;
     if (call != __NR_prctl || arguments[0] != VKI_PR_SET_NAME || lane_count == lane_limit) return;
     const HChar *name = (const HChar *)arguments[1];
     if (VG_(strncmp)(name, "lane-", 5) == 0 && VG_(isdigit)(name[5])) {
