@@ -20,7 +20,7 @@ public struct MachineFacts: Sendable {
     /// Enough for the mounts of a crowded container host.
     private static let maximumFileByteCount = 4 << 20
 
-    /// Of a node: the back end with which it writes its logs, its lanes, and its directories.
+    /// Only a node sets these: its I/O back end, its number of lanes, and its log directories.
     public var backEnd: String?
     public var laneCount: Int?
     public var directories: [String] = []

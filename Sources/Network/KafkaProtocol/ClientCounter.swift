@@ -10,7 +10,7 @@ public enum ClientCounter: Int, CaseIterable, Sendable {
     case otherRequests, metadataRequests, commitRequests, fetchRequests, produceRequests
     /// Bytes of the record batches in responses.
     case fetchedBytes
-    /// Of record batches as they have arrived, including those that were refused or repeated.
+    /// The bytes and records of produced batches, including batches that were refused or repeated.
     case producedBytes, producedRecords
     /// Produce requests by `acks`.
     case acksAll, acksLeader, acksNone

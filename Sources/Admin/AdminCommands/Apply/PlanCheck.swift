@@ -12,9 +12,6 @@ internal import Settings
 
 /// Has the cluster validate a plan, and shows its consequences with the previews of the single commands.
 struct PlanCheck {
-    /// The brokers' rules for topics, which a file may change together with the topics.
-    static let rulesSetting = "dmq.topic.rules"
-
     let plan: Plan
     let command: ParsedCommand
     let client: Client
@@ -22,7 +19,8 @@ struct PlanCheck {
     /// Each call has its own time, because their number grows with the file.
     var admin: Admin { Admin(client) }
     var topics: TopicSteps { TopicSteps(plan: plan, admin: admin) }
-    var ruleChange: Plan.SettingChange? { plan.settings.first { $0.name == Self.rulesSetting } }
+    /// A file may change the rules for topics together with the topics.
+    var ruleChange: Plan.SettingChange? { plan.settings.first { $0.name == BrokerSettings.topicRules.name } }
 
     /// All that the cluster would refuse, each with its line. Users and ACLs have no such request.
     func problems() async throws -> [String] {

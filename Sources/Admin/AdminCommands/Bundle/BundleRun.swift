@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterTools
 internal import CommandLineKit
@@ -132,14 +133,10 @@ struct BundleRun {
             json.field("file", path.split(separator: "/").last.map(String.init))
             json.field("version", Release.version)
             json.field("time", CalendarTime.text(ofMilliseconds: now))
-            json.array("parts") { json in
-                for (path, outcome) in parts {
-                    json.object { json in
-                        json.field("path", path)
-                        json.field("state", Self.state(outcome))
-                        json.array("causes") { json in for cause in outcome.problems { json.value(cause) } }
-                    }
-                }
+            json.objects("parts", parts) { part, json in
+                json.field("path", part.path)
+                json.field("state", Self.state(part.outcome))
+                json.array("causes") { json in for cause in part.outcome.problems { json.value(cause) } }
             }
         }
         return json

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterTools
 internal import CommandLineKit
@@ -7,8 +8,8 @@ internal import KafkaProtocol
 import RecordFormat
 internal import TextFormats
 
-/// The parts of a bundle that are about the whole cluster. Most are the output of a command, so that a reader
-/// of the bundle knows their form. No command here may print a record, a secret or a coordination key.
+/// The parts of a bundle that are about the whole cluster. Most are the output of a command, whose format
+/// is already documented. These commands must not print records, secrets, or the keys of the Coordinate API.
 struct ClusterParts: Sendable {
     /// `dmq cluster`.
     let cluster: Subcommand
@@ -111,26 +112,18 @@ struct ClusterParts: Sendable {
         _ json: inout JSONText
     ) {
         json.field("group", group)
-        json.array("members") { json in
-            for member in members {
-                json.object { json in
-                    json.field("id", member.id)
-                    json.field("clientID", member.clientID)
-                    json.field("host", member.host)
-                    json.array("partitions") { json in
-                        for partition in member.partitions ?? [] { json.value("\(partition)") }
-                    }
-                }
+        json.objects("members", members) { member, json in
+            json.field("id", member.id)
+            json.field("clientID", member.clientID)
+            json.field("host", member.host)
+            json.array("partitions") { json in
+                for partition in member.partitions ?? [] { json.value("\(partition)") }
             }
         }
-        json.array("offsets") { json in
-            for partition in offsets.keys.inOrder() {
-                json.object { json in
-                    json.field("topic", partition.topic)
-                    json.field("partition", partition.partition)
-                    json.field("committed", offsets[partition]?.offset.rawValue)
-                }
-            }
+        json.objects("offsets", offsets.keys.inOrder()) { partition, json in
+            json.field("topic", partition.topic)
+            json.field("partition", partition.partition)
+            json.field("committed", offsets[partition]?.offset.rawValue)
         }
     }
 }

@@ -1,5 +1,6 @@
 internal import AdminViews
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
 internal import TextFormats
@@ -28,7 +29,7 @@ struct ClientReport {
         let total = listing.total
         let span = DurationText.format(nanoseconds: .nanoseconds(milliseconds: listing.survey.milliseconds))
         let sums = [
-            "\(total.connectionCount) connection\(total.connectionCount == 1 ? "" : "s")",
+            counted(total.connectionCount, "connection"),
             "\(number(.requests, total)) requests\(perSecond)", "\(bytes(.receivedBytes, total)) in",
             "\(bytes(.sentBytes, total)) out",
         ]

@@ -20,7 +20,7 @@ public struct ClientActivity: Sendable {
     public private(set) var hasMoreTopics = false
     /// Those that are open at the end of the period.
     public private(set) var connectionCount: Int64 = 0
-    /// Of the entry that was paused for longest: that time, its share of the period, and the quota.
+    /// The longest throttle time of any lane's entry, its share of the period, and the name of the quota.
     public private(set) var throttle: (milliseconds: Int64, share: Double, quota: String)?
     private var errorCounts: [Int16: Int64] = [:]
     /// By `ClientCounter`. Each broker has its own period, so rates cannot be derived from the sums.

@@ -127,7 +127,7 @@ public struct ClientAdvice: Sendable {
 
     private var getsEmptyFetches: Bool { activity.count(.fetchedBytes) == 0 }
 
-    /// Of the client, or the name of the quota; nil if the application's code has to change.
+    /// The client setting or the quota to change; nil if the application's code has to change.
     public var setting: String? {
         if isOfREST { return nil }
         return switch kind {

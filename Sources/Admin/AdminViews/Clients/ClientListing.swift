@@ -61,7 +61,7 @@ public struct ClientListing: Sendable {
     public let rowCount: Int
     /// The clients that brokers have had no room to name; empty if the query has a filter.
     public let unnamed: ClientActivity
-    /// Of all rows and the unnamed clients.
+    /// The sum of all rows and the unnamed clients.
     public let total: ClientActivity
     /// Empty for a single reading, which has no current rates.
     public let advice: [ClientAdvice]

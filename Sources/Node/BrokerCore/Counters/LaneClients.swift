@@ -5,9 +5,9 @@ internal import KafkaProtocol
 struct ClientNumber: Equatable, Sendable {
     fileprivate let index: Int
 
-    /// Of other nodes. These counters are never read.
+    /// The entry for connections of other nodes. Its counters are never read.
     static let unlisted = ClientNumber(index: 0)
-    /// Of all clients that have no entry, or no longer have one.
+    /// The shared entry for all clients that have none of their own, or no longer have one.
     static let others = ClientNumber(index: 1)
 }
 
