@@ -48,16 +48,7 @@ struct TopicSteps {
     }
 
     static func batches<Item>(_ items: [Item], records: (Item) -> Int) -> [[Item]] {
-        var (batches, count) = ([[Item]](), 0)
-        for item in items {
-            count += records(item)
-            if batches.isEmpty || count > recordsPerRequest {
-                batches.append([])
-                count = records(item)
-            }
-            batches[batches.count - 1].append(item)
-        }
-        return batches
+        items.portions(ofAtMost: recordsPerRequest, weight: records)
     }
 
     private func create(_ onlyValidates: Bool) async throws -> [Refusal] {

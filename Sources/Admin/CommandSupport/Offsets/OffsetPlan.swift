@@ -123,20 +123,10 @@ package struct OffsetPlan: Sendable {
     }
 
     private var commits: [[TopicPartition: GroupOffset]] {
-        var commits: [[TopicPartition: GroupOffset]] = []
-        var room = 0
-        for position in positions {
-            guard let offset = position.offset else { continue }
-            let size =
-                Self.recordByteCount + group.utf8.count + position.partition.topic.utf8.count
-                + offset.metadata.utf8.count
-            if size > room {
-                commits.append([:])
-                room = Self.commitByteCount
-            }
-            commits[commits.count - 1][position.partition] = offset
-            room -= size
+        let offsets = positions.compactMap { position in position.offset.map { (position.partition, $0) } }
+        let portions = offsets.portions(ofAtMost: Self.commitByteCount) { partition, offset in
+            Self.recordByteCount + group.utf8.count + partition.topic.utf8.count + offset.metadata.utf8.count
         }
-        return commits
+        return portions.map { Dictionary($0) { $1 } }
     }
 }

@@ -6,13 +6,8 @@ extension Admin {
     @_spi(Commands) public func describeTraffic(
         atBrokers ids: [Int32]
     ) async -> [(broker: Int32, answer: Result<DescribeTrafficResponse, ClientError>)] {
-        await brief.askEach(ids) { (admin, broker) throws(ClientError) in
-            try await admin.ask(
-                DescribeTrafficRequest(), to: .node(broker),
-                refusal: { response, name in
-                    Self.failure(
-                        .describeTraffic, name, "the cluster", response.errorCode, response.errorMessage)
-                }, { response, _ in response })
+        await askBriefly(ids, DescribeTrafficRequest(), as: .describeTraffic) {
+            ($0.errorCode, $0.errorMessage)
         }
     }
 
@@ -20,19 +15,25 @@ extension Admin {
     @_spi(Commands) public func describeClients(
         atBrokers ids: [Int32]
     ) async -> [(broker: Int32, answer: Result<DescribeClientsResponse, ClientError>)] {
-        await brief.askEach(ids) { (admin, broker) throws(ClientError) in
-            try await admin.ask(
-                DescribeClientsRequest(), to: .node(broker),
-                // Errors cannot name this API, and DescribeCluster needs the same permission.
-                refusal: { response, name in
-                    Self.failure(
-                        .describeCluster, name, "the cluster", response.errorCode, response.errorMessage)
-                }, { response, _ in response })
+        // Errors cannot name this API, and DescribeCluster needs the same permission.
+        await askBriefly(ids, DescribeClientsRequest(), as: .describeCluster) {
+            ($0.errorCode, $0.errorMessage)
         }
     }
 
     /// Brokers answer from memory, so one that hangs need not get the whole time-out.
-    private var brief: Admin { within(milliseconds: 2 * client.configuration.unavailableMilliseconds) }
+    private func askBriefly<Request: RequestMessage>(
+        _ ids: [Int32], _ request: Request, as api: APIKey,
+        error: @escaping @Sendable (Request.Response) -> (code: ErrorCode, message: String?)
+    ) async -> [(broker: Int32, answer: Result<Request.Response, ClientError>)] {
+        let brief = within(milliseconds: 2 * client.configuration.unavailableMilliseconds)
+        return await brief.askEach(ids) { (admin, broker) throws(ClientError) in
+            try await admin.ask(
+                request, to: .node(broker),
+                refusal: { Self.failure(api, $1, "the cluster", error($0).code, error($0).message) },
+                { response, _ in response })
+        }
+    }
 
     /// The settings of several topics, each with its own error code.
     @_spi(Commands) public func describeTopicSettings(
