@@ -18,6 +18,8 @@ package struct ClusterChoice {
 
     package let properties: ClientProperties
     package let bootstrapServers: [String]
+    /// The name of the current profile, if nothing else has chosen the cluster.
+    package private(set) var currentProfile: String?
 
     /// The parameters are the values of `--profile`, `--bootstrap`, `--config` and `-X`.
     package init(profile: String?, bootstrap: String? = nil, file: String? = nil, pairs: [String] = []) throws
@@ -42,6 +44,7 @@ package struct ClusterChoice {
             let profiles = try ProfileStore.read()
             if let name = profiles.selectedName {
                 base = try profiles.profile(name).properties(below: changes)
+                if Self.environment(Self.profileVariable) == nil { currentProfile = name }
             }
         }
         properties = try ClientProperties(base.values.merging(changes) { $1 }).withJavaOptions()

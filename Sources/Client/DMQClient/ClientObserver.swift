@@ -15,6 +15,9 @@ public import RecordFormat
 public protocol ClientObserver: Sendable {
     /// A broker has responded, or the request has failed.
     func requestEnded(_ api: APIKey, broker: String, nanoseconds: UInt64, error: ClientError?)
+    /// A response says that a quota is used up.
+    /// - Parameter milliseconds: for how long the broker takes no further request.
+    func requestThrottled(_ api: APIKey, broker: String, milliseconds: Int64)
     /// A batch was acknowledged, or has failed for good.
     /// - Parameters:
     ///   - byteCount: after compression.
@@ -38,6 +41,7 @@ public protocol ClientObserver: Sendable {
 
 extension ClientObserver {
     public func requestEnded(_ api: APIKey, broker: String, nanoseconds: UInt64, error: ClientError?) {}
+    public func requestThrottled(_ api: APIKey, broker: String, milliseconds: Int64) {}
     public func recordsDelivered(
         to partition: TopicPartition, count: Int, byteCount: Int, nanoseconds: UInt64, error: ClientError?
     ) {}

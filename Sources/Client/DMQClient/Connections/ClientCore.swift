@@ -239,11 +239,15 @@ final class ClientCore: @unchecked Sendable {
                 if let wait { self?.silentBrokers.endWait(wait) }
                 let result = result.mapError { ClientError($0) }
                 if let observer {
+                    let (api, broker) = (Request.apiKey.reportedKey, connection.name)
                     var error: ClientError?
-                    if case .failure(let failure) = result { error = failure }
-                    observer.requestEnded(
-                        Request.apiKey.reportedKey, broker: connection.name, nanoseconds: lane.now - start,
-                        error: error)
+                    switch result {
+                    case .failure(let failure): error = failure
+                    case .success(let answer):
+                        let pause = Int64(answer.body.throttleTimeMilliseconds)
+                        if pause > 0 { observer.requestThrottled(api, broker: broker, milliseconds: pause) }
+                    }
+                    observer.requestEnded(api, broker: broker, nanoseconds: lane.now - start, error: error)
                 }
                 completion(result)
             })

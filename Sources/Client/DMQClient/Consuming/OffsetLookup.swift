@@ -44,11 +44,13 @@ public struct FoundOffset: Hashable, Sendable {
 enum OffsetLookup {
     typealias Results = [TopicPartition: Result<FoundOffset, ClientError>]
 
+    static let consumerID: Int32 = -1
+
     /// Sends one request to one broker.
     /// - Parameter connectMilliseconds: fails if there is no connection after this time.
     static func ask(
         _ core: ClientCore, _ partitions: [TopicPartition], _ query: OffsetQuery, isolation: IsolationLevel,
-        at node: Int32, milliseconds: Int64, connectMilliseconds: Int64? = nil,
+        at node: Int32, milliseconds: Int64, connectMilliseconds: Int64? = nil, replicaID: Int32 = consumerID,
         _ completion: @escaping (Results) -> Void
     ) {
         guard let connection = core.connection(node) else {
@@ -62,7 +64,7 @@ enum OffsetLookup {
                     timestamp: query.wireTimestamp))
         }
         let request = ListOffsetsRequest(
-            replicaID: -1, isolationLevel: isolation.rawValue,
+            replicaID: replicaID, isolationLevel: isolation.rawValue,
             topics: topics.map { ListOffsetsRequest.ListOffsetsTopic(name: $0, partitions: $1) },
             timeoutMilliseconds: Int32(clamping: milliseconds))
         let oldest: Int16 = query == .largestTimestamp ? 7 : isolation == .readCommitted ? 2 : 1

@@ -13,6 +13,7 @@ final class OffsetSearch {
     private let query: OffsetQuery
     private let isolation: IsolationLevel
     private let leavesUnavailable: Bool
+    private let replicaID: Int32
     private let start: UInt64
     private let deadline: UInt64
     private let completion: (Results) -> Void
@@ -26,12 +27,13 @@ final class OffsetSearch {
     /// - Parameter leavesUnavailable: whether to give up unavailable partitions early and return the others.
     init(
         _ core: ClientCore, _ partitions: [TopicPartition], _ query: OffsetQuery, _ isolation: IsolationLevel,
-        leavesUnavailable: Bool, _ completion: @escaping (Results) -> Void
+        leavesUnavailable: Bool, replicaID: Int32, _ completion: @escaping (Results) -> Void
     ) {
         self.core = core
         self.query = query
         self.isolation = isolation
         self.leavesUnavailable = leavesUnavailable
+        self.replicaID = replicaID
         self.completion = completion
         left = Set(partitions)
         start = core.lane.now
@@ -86,7 +88,8 @@ final class OffsetSearch {
         for (node, partitions) in byNode {
             OffsetLookup.ask(
                 core, partitions, query, isolation: isolation, at: node, milliseconds: requestMilliseconds,
-                connectMilliseconds: leavesUnavailable ? core.configuration.unavailableMilliseconds : nil
+                connectMilliseconds: leavesUnavailable ? core.configuration.unavailableMilliseconds : nil,
+                replicaID: replicaID
             ) { [self] found in
                 for (partition, result) in found { note(partition, result) }
                 openCount -= 1
@@ -154,7 +157,22 @@ extension Client {
         _ partitions: [TopicPartition], _ query: OffsetQuery,
         isolation: IsolationLevel = .readUncommitted
     ) async throws(ClientError) -> [TopicPartition: FoundOffset] {
-        let results = try await search(partitions, query, isolation, leavesUnavailable: false)
+        try Self.all(try await search(partitions, query, isolation, leavesUnavailable: false))
+    }
+
+    /// Where the leaders' logs end, with the records that are not replicated yet.
+    package func logEnds(_ partitions: [TopicPartition]) async throws(ClientError)
+        -> [TopicPartition: FoundOffset]
+    {
+        let results = try await search(
+            partitions, .latest, .readUncommitted, leavesUnavailable: false,
+            replicaID: FollowerReport.replicaID)
+        return try Self.all(results)
+    }
+
+    private static func all(_ results: OffsetSearch.Results) throws(ClientError)
+        -> [TopicPartition: FoundOffset]
+    {
         var found: [TopicPartition: FoundOffset] = [:]
         for (partition, result) in results { found[partition] = try result.get() }
         return found
@@ -171,11 +189,11 @@ extension Client {
 
     private func search(
         _ partitions: [TopicPartition], _ query: OffsetQuery, _ isolation: IsolationLevel,
-        leavesUnavailable: Bool
+        leavesUnavailable: Bool, replicaID: Int32 = OffsetLookup.consumerID
     ) async throws(ClientError) -> OffsetSearch.Results {
         try await perform { core, completion in
             OffsetSearch(
-                core, partitions, query, isolation, leavesUnavailable: leavesUnavailable
+                core, partitions, query, isolation, leavesUnavailable: leavesUnavailable, replicaID: replicaID
             ) { completion(.success($0)) }.run()
         }
     }

@@ -29,6 +29,14 @@ public struct ShareBatch: Sendable {
 
     public var partition: TopicPartition { held.partition }
 
+    /// The acquired offsets, also those of markers and of records that compaction has removed.
+    package var offsets: [Range<Int64>] {
+        acquired.map { $0.firstOffset.rawValue..<$0.lastOffset.rawValue + 1 }
+    }
+
+    /// Whether compaction has removed records from its batches, or between them.
+    package var hasGaps: Bool { fetched.hasGaps(from: fetched.position) }
+
     /// Calls `body` with every record and its delivery count. A record must not be used after the call.
     /// - Parameters:
     ///   - decompressor: can be reused for further calls on the same thread.
