@@ -3,14 +3,20 @@
 import json
 import os
 import subprocess
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from distant_links import DistantLink
 from harness import PROGRAM_SECONDS, System
+from scripts.ports import free_port
 
 # Ends a workload soon.
 BRIEF = ["--duration", "1s", "--warm-up", "200ms"]
+CLEAN = {"lost": 0, "repeated": 0, "reordered": 0}
+# Brokers that delete old segments at once.
+PROMPT_RETENTION = {"log.retention.check.interval.ms": "200", "log.segment.delete.delay.ms": "0"}
 
 
 @dataclass
@@ -52,6 +58,27 @@ class Run:
 
 def bench(system: System, *words: object, status: int | None = 0) -> Outcome:
     return Run(system, *words).wait(status)
+
+
+def each(option: str, values: Mapping[str, object]) -> list[str]:
+    """An option such as --set, once for each pair."""
+    return [word for name, value in values.items() for word in (option, f"{name}={value}")]
+
+
+def far_broker(system: System, link: DistantLink) -> str:
+    """Starts a broker behind the link, and returns its address."""
+    port = free_port()
+    address = f"127.0.0.1:{link.add(port, is_far=True)}"
+    system.broker(
+        {"listeners": f"PLAINTEXT://127.0.0.1:{port}", "advertised.listeners": f"PLAINTEXT://{address}"}
+    )
+    return address
+
+
+def is_writing(system: System, address: str) -> bool:
+    topics = [name for name in names(system, address, "topic") if name.endswith("-0")]
+    command = [system.dmq, "consume", *topics[:1], "--from-beginning", "--count", 50, "-b", address]
+    return bool(topics) and system.run(*command).status == 0
 
 
 def names(system: System, address: str, kind: str) -> list[str]:

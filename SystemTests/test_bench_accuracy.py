@@ -2,9 +2,8 @@
 
 import pytest
 
-from bench_runs import Run, bench
+from bench_runs import Run, bench, far_broker
 from distant_links import DistantLink
-from scripts.ports import free_port
 from scripts.waiting import eventually
 
 # More lanes than cores would add delays of their own.
@@ -18,16 +17,6 @@ AT_ONCE = ["-X", "acks=1", "-X", "linger.ms=0", "-X", "max.in.flight.requests.pe
 def link():
     with DistantLink() as link:
         yield link
-
-
-def far_broker(system, link):
-    """Returns the address of a broker behind the link."""
-    port = free_port()
-    address = f"127.0.0.1:{link.add(port, is_far=True)}"
-    system.broker(
-        {"listeners": f"PLAINTEXT://127.0.0.1:{port}", "advertised.listeners": f"PLAINTEXT://{address}"}
-    )
-    return address
 
 
 def milliseconds(result, way, *percentiles):
@@ -70,3 +59,20 @@ def test_the_limit_is_the_bandwidth(system, link, goal):
     result = bench(system, "limit", "latency", *goal, *options, "--json", "-b", address).result
     assert result["limit"]["recordsPerSecond"] == pytest.approx(250, rel=0.1)
     assert len(result["limit"]["steps"]) >= 5
+
+
+@pytest.mark.seconds(400)
+def test_searches_agree_although_the_link_pauses_once_in_each(system, link):
+    address = far_broker(system, link)
+    options = ["--set", "messageSize=4000", "--set", "partitionsPerTopic=1", "-X", "buffer.memory=500000"]
+    options += ["--p99", "500ms", "--step", "3s", "--duration", "3s", "--warm-up", "0s"]
+    limits = []
+    # Without a rate, at the first rates, and near the limit.
+    for megabytes in (1, 4, 5, 7, 12):
+        link.narrow(1_000_000, round_trip_seconds=0)
+        run = Run(system, "limit", "latency", *options, "--json", "-b", address)
+        eventually(lambda megabytes=megabytes: link.outward.byte_count > megabytes * 1e6)
+        link.outward.stall(1)
+        limits.append(run.wait().result["limit"]["recordsPerSecond"])
+    print("limits:", limits)
+    assert min(limits) >= 0.9 * max(limits) and max(limits) == pytest.approx(250, rel=0.1)

@@ -4,9 +4,10 @@ import json
 
 import pytest
 
-from bench_runs import Run, bench, write
+from bench_runs import Run, bench, names, write
 from commands import dmq
 from scripts.waiting import eventually
+from terminals import at_terminal
 
 
 def stored_count(system, address, topic):
@@ -79,6 +80,30 @@ def test_the_command_lines_of_kafkas_tools_work(system):
     assert bench(system, *consume.split()).result["read"]["records"] == 100
 
 
+@pytest.mark.parametrize(
+    ("options", "measured"), [([], 1000), (["--warmup-records", 300], 700), (["--warm-up", "1h"], 900)]
+)
+def test_num_records_is_what_the_topic_gets(system, options, measured):
+    broker = system.broker()
+    words = ["produce", "--topic", "t", "--num-records", 1000, "--json", "-b", broker.address]
+    assert bench(system, *words, *options).result["written"]["records"] == measured
+    assert "must be less" in bench(system, *words, "--warmup-records", 1000, status=2).errors
+    assert stored_count(system, broker.address, "t") == 1000
+
+
+def test_consume_waits_for_its_records_and_says_if_they_do_not_come(system):
+    broker = system.broker()
+    dmq(system, f"topic create t --partitions 3 -b {broker.address}")
+    common = ["--topic", "t", "--json", "-b", broker.address]
+    empty = bench(system, "consume", "--messages", 1, "--timeout", 100, *common, status=1)
+    assert "produce first" in empty.result["firstError"]
+    consumer = Run(system, "consume", "--num-records", 300, "--timeout", 600_000, *common)
+    bench(system, "produce", "--num-records", 300, "--throughput", 200, *common)
+    assert consumer.wait().result["read"]["records"] == 300
+    short = bench(system, "consume", "--num-records", 400, "--timeout", 100, *common).result
+    assert "only 300 of 400 records have come" in short["notes"]
+
+
 def test_the_records_of_another_machine_are_not_timed(system):
     broker = system.broker()
     common = ["--rate", 500, "--json", "-b", broker.address]
@@ -93,8 +118,19 @@ def test_the_cluster_is_that_of_the_current_profile(system):
     broker = system.broker()
     dmq(system, f"profile create here -b {broker.address}")
     dmq(system, "profile use here")
-    result = bench(system, "produce", "--records", 1, "--json").result
-    assert result["settings"]["bootstrap"] == broker.address
+    outcome = bench(system, "produce", "--records", 1, "--json")
+    assert outcome.result["settings"]["bootstrap"] == broker.address
+    assert f'the current profile "here", at {broker.address}' in outcome.errors
+    assert "profile" not in bench(system, "produce", "--records", 1, "--profile", "here").errors
+
+    program = system.dmq.with_name("dmq-bench")
+    for words in (["produce"], ["run", "latency", "-o", system.new_path("result")], ["topics"]):
+        status, shown = at_terminal([program, *words], "n")
+        assert status == 1 and "Continue?" in shown
+    assert names(system, broker.address, "topic") == ["dmq-bench"]
+    assert at_terminal([program, "produce", "--records", 1], "y")[0] == 0
+    assert at_terminal([program, "produce", "--records", 1, "--yes"], "n")[0] == 0
+    assert stored_count(system, broker.address, "dmq-bench") == 4
 
 
 def test_dump_log_takes_the_options_of_kafkas_tool(system):

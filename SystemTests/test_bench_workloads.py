@@ -1,20 +1,21 @@
 """dmq-bench run: workload files, its checks, and what it leaves behind."""
 
 import json
+import re
 import signal
+import time
 from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
 
-from bench_runs import BRIEF, Run, bench, names, write
+from bench_runs import BRIEF, CLEAN, Run, bench, each, far_broker, is_writing, names, write
 from cheating_proxy import Cheat, Cheater, RequestProxy
 from commands import dmq
-from harness import SECURED
+from distant_links import DistantLink
+from harness import SECURED, suspend
 from scripts.ports import free_port
 from scripts.waiting import eventually
-
-CLEAN = {"lost": 0, "repeated": 0, "reordered": 0}
 
 WORKLOAD = """\
 name: two topics
@@ -51,12 +52,6 @@ producerConfig: |
 consumerConfig: |
   enable.auto.commit=false
 """
-
-
-def is_writing(system, address):
-    topics = [name for name in names(system, address, "topic") if name.endswith("-0")]
-    command = [system.dmq, "consume", *topics[:1], "--from-beginning", "--count", 50, "-b", address]
-    return bool(topics) and system.run(*command).status == 0
 
 
 @pytest.mark.seconds(5)
@@ -143,16 +138,66 @@ def test_all_other_properties_replace_those_of_a_workload_which_cannot_choose_th
 
 @pytest.mark.seconds(8)
 def test_consumers_wait_for_a_backlog_and_drain_it(system):
-    broker = system.broker()
-    # About 10,700 records.
-    small = ["--set", "consumerBacklogSizeGB=0.01", "--rate", 5000]
-    result = bench(system, "run", "backlog", *small, *BRIEF, "--json", "-b", broker.address).result
+    with DistantLink() as link:
+        address = far_broker(system, link)
+        # About 10,700 records.
+        small = ["--set", "consumerBacklogSizeGB=0.01", "--rate", 4000, "--duration", "1s", "--warm-up", "0s"]
+        run = Run(system, "run", "backlog", *small, "--json", "-b", address)
+        fetched = []
+        eventually(lambda: fetched.append(link.homeward.byte_count) or link.outward.byte_count > 8e6)
+        result = run.wait().result
+    assert fetched[-2] < 1e6, "the backlog has left the broker before it was complete"
     assert result["check"] == CLEAN
     assert 2e9 < result["backlog"]["builtNanoseconds"] < result["backlog"]["drainedNanoseconds"]
     assert result["endToEndMicroseconds"]["max"] > 2e6
 
 
+@pytest.mark.seconds(6)
+def test_the_rate_follows_a_ramp(system):
+    broker = system.broker()
+    options = each("--set", {"producerRate": 100, "producerRateRamp": "2s=900, 2s=0, 3s=0, 3s=200"})
+    options += ["--duration", "4s", "--warm-up", "0s", "-o", "result.json", "-b", broker.address]
+    result = bench(system, "run", "ramp", *options, "--json").result
+    assert result["check"] == CLEAN and result["written"]["records"] == pytest.approx(1200, abs=20)
+    assert result["settings"]["ramp"] and len(result["ramp"]) == 4
+    assert not any("rate was not reached" in note for note in result["notes"])
+    assert "has no effect with --rate" in bench(system, "run", "ramp", "--rate", 5, "--dry-run").errors
+    unpaced = ["run", "ramp", "--set", "producerRate=unlimited", "--dry-run"]
+    assert "needs a producerRate" in bench(system, *unpaced, status=2).errors
+
+
+@pytest.mark.seconds(8)
+def test_all_producers_share_one_budget_of_memory(system):
+    broker = system.broker()
+    shape = each("--set", {"producersPerTopic": 100, "messageSize": 8000, "subscriptionsPerTopic": 0})
+    options = ["--set", "producerRate=unlimited", "--memory", "16MiB", "--duration", "1h", "--warm-up", "0s"]
+    run = Run(system, "run", "many-clients", *shape, *options, "--json", "-b", broker.address)
+    eventually(lambda: is_writing(system, broker.address))
+    suspend(broker.process)
+    # Without a budget, the producers fill 3 GiB in about this time.
+    time.sleep(3)
+    peak = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{run.process.pid}/status").read_text())
+    broker.process.send_signal(signal.SIGCONT)
+    run.signal(signal.SIGINT)
+    assert run.wait(130).result["settings"]["all-buffers"] == str(16 << 20)
+    assert int(peak[1]) < 200 << 10
+
+
 @pytest.mark.seconds(20)
+@pytest.mark.parametrize("fate", [signal.SIGKILL, signal.SIGSTOP])
+def test_an_interrupted_run_ends_without_its_broker_and_names_its_topics(system, fate):
+    broker = system.broker()
+    options = ["--set", "messageSize=30", "--duration", "1h", "--warm-up", "0s", "-b", broker.address]
+    run = Run(system, "run", "latency", *options)
+    eventually(lambda: is_writing(system, broker.address))
+    (topic,) = names(system, broker.address, "topic")
+    broker.process.send_signal(fate)
+    run.signal(signal.SIGINT)
+    run.process.wait(55)
+    assert f"topic {topic} and its siblings may remain" in run.wait(130).errors
+
+
+@pytest.mark.seconds(8)
 @pytest.mark.parametrize("cheat", Cheat)
 def test_a_mishandled_batch_is_reported(system, cheat):
     port, cheater = free_port(), Cheater(cheat, victim=5)
@@ -223,15 +268,25 @@ def test_a_signal_on_one_machine_ends_the_run_on_all(system):
 
 @pytest.mark.release
 @pytest.mark.seconds(80)
-def test_a_machine_keeps_its_result_when_the_other_one_dies(system):
+@pytest.mark.parametrize("dies_first", [True, False])
+def test_a_machine_keeps_its_result_when_the_other_one_dies(system, dies_first):
+    """The first machine is the one with the lower ID. It removes the topics."""
     broker = system.broker()
-    runs = machines(system, broker.address, "--duration", "1h", "--warm-up", "0s", "--set", "messageSize=30")
+    words = ["run", "latency", "--machines", 2, "--duration", "1h", "--warm-up", "0s", "--set", "messageSize=30"]
+    meeting, runs, ids = MeetingTopic(system, broker.address), [], []
+    for number in range(2):
+        runs.append(Run(system, *words, "--json", "-o", f"{number}.json", "-b", broker.address))
+        ids += eventually(lambda: {int(one) for one in meeting.senders(0)} - set(ids))
     eventually(lambda: is_writing(system, broker.address))
-    runs[1].signal(signal.SIGKILL)
-    result = runs[0].wait(1).result
-    assert "does not answer" in result["firstError"]
-    assert result["written"]["records"] > 0
-    assert "check" not in result
+    victim = ids.index(min(ids) if dies_first else max(ids))
+    runs[victim].signal(signal.SIGKILL)
+    outcome = runs[1 - victim].wait(1)
+    assert "does not answer" in outcome.result["firstError"]
+    assert outcome.result["written"]["records"] > 0
+    assert "check" not in outcome.result
+    left = names(system, broker.address, "topic")
+    assert any(name.endswith("-0") for name in left) == dies_first
+    assert all(name.removesuffix("-0") in outcome.errors for name in left)
 
 
 class MeetingTopic:

@@ -29,6 +29,29 @@ import Testing
         #expect(broker.state.withLock { $0.earlyRequests } == 0)
     }
 
+    @Test("an observer hears of each pause")
+    func observer() async throws {
+        final class Recorder: ClientObserver {
+            let pauses = Watched<[String]>([])
+
+            func requestThrottled(_ api: APIKey, broker: String, milliseconds: Int64) {
+                pauses.update { $0.append("\(api.name) \(milliseconds)") }
+            }
+        }
+        let (broker, recorder) = (try FakeBroker(topics: ["t": 1]), Recorder())
+        try await withClient(of: broker) { plain in
+            var configuration = plain.configuration
+            configuration.observer = recorder
+            let client = try Client(configuration)
+            try await produce(client, count: 1)
+            #expect(recorder.pauses.value.isEmpty)
+            broker.state.withLock { $0.throttleMilliseconds = 20 }
+            try await produce(client, count: 2)
+            await client.close()
+        }
+        #expect(recorder.pauses.value.count { $0 == "Produce 20" } == 2)
+    }
+
     @Test("a consumer fetches nothing before the time is over that its broker asked for")
     func consumer() async throws {
         let broker = try FakeBroker(topics: ["t": 1])

@@ -114,7 +114,19 @@ struct ResultTests {
             count += 1
         }
         let found = try #require(search.lasting)
-        #expect(found <= limit && Double(found) >= Double(limit) * (1 - RateSearch.precision) && count <= 15)
+        #expect(found <= limit && Double(found) >= Double(limit) * (1 - RateSearch.precision) && count <= 20)
+    }
+
+    @Test("one pause, at whichever step, does not decide the limit", arguments: [300, 6_000, 9_999, 14_000])
+    func searchWithPause(limit: Int) throws {
+        for pause in 0..<20 {
+            var (search, count) = (RateSearch(throughput: 10_000), 0)
+            while let rate = search.next {
+                search.note(rate, lasts: rate <= limit && count != pause)
+                count += 1
+            }
+            #expect(Double(try #require(search.lasting)) >= Double(limit) * (1 - RateSearch.precision))
+        }
     }
 
     @Test("the search gives up if no rate lasts")
@@ -124,16 +136,19 @@ struct ResultTests {
             search.note(rate, lasts: false)
             count += 1
         }
-        #expect(search.lasting == nil && count == 4)
+        #expect(search.lasting == nil && count == 8)
     }
 
     private var sample: LoadResult {
         var result = LoadResult(
             name: "<n>", startTime: 1, settings: [("acks", "all")],
             measurement: measurement(seconds: 2) { $0 })
+        result.measurement.ramp = [Pace.Point(nanoseconds: second, rate: 10)]
         var limit = FoundLimit(p99Nanoseconds: second, rate: 10)
         _ = limit.add(result.measurement)
-        (result.limit, result.check, result.notes) = (limit, LoadResult.Check(lostCount: 3), ["a note"])
+        (result.limit, result.check, result.notes) = (
+            limit, LoadResult.Check(lostCount: 3, unreadCount: 2, deletedCount: 1), ["a note"]
+        )
         return result
     }
 

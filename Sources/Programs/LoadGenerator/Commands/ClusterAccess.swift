@@ -19,17 +19,32 @@ package enum ClusterAccess {
         CommandOption(
             "client-property", short: "X", .text, placeholder: "NAME=VALUE", repeats: true,
             summary: "a client property, such as sasl.mechanism=PLAIN"),
+        CommandOption(
+            "yes", .flag, summary: "do not ask before the cluster of the current profile is loaded"),
     ]
 
     /// For a command that only connects.
     package static func configuration(_ command: ParsedCommand) throws -> ClientConfiguration {
-        try configuration(of: ClientOptions.cluster(command))
+        let choice = try ClientOptions.cluster(command)
+        let access = try configuration(choice.properties, choice.bootstrapServers)
+        try announce(choice.currentProfile, access, command)
+        return access
     }
 
-    /// The connections, and the properties that remain for producers and consumers, the strongest last.
+    /// Names the cluster that the current profile has chosen, which may be in production, and asks at a
+    /// terminal.
+    static func announce(_ profile: String?, _ access: ClientConfiguration, _ command: ParsedCommand) throws {
+        guard let profile else { return }
+        let servers = access.bootstrapServers.joined(separator: ",")
+        warn("this puts load on the cluster of the current profile \(quotedText(profile)), at \(servers)")
+        if Confirmation.isWanted(command) { try Confirmation.ask() }
+    }
+
+    /// The connections, the properties that remain for producers and consumers with the strongest last, and
+    /// the profile to `announce`.
     /// - Parameter driver: the properties of a driver file, which all others replace.
     static func resolve(_ command: ParsedCommand, driver: [GivenValue] = []) throws
-        -> (access: ClientConfiguration, properties: [GivenValue])
+        -> (access: ClientConfiguration, properties: [GivenValue], profile: String?)
     {
         let pairs = try command.texts("client-property").map { try GivenValue(pair: $0, option: "-X") }
         let (profile, file) = (command.textIfGiven("profile"), command.textIfGiven("config"))
@@ -60,11 +75,10 @@ package enum ClusterAccess {
         }
         let unused = driver.filter { isOfConnection($0.name) && !ClientProperties.allKnown.contains($0.name) }
         let others = (driver + stored + pairs).filter { !isOfConnection($0.name) }
-        return (try configuration(ClientProperties(values).withJavaOptions(), servers), unused + others)
-    }
-
-    private static func configuration(of choice: ClusterChoice) throws -> ClientConfiguration {
-        try configuration(choice.properties, choice.bootstrapServers)
+        return (
+            try configuration(ClientProperties(values).withJavaOptions(), servers), unused + others,
+            choice.currentProfile
+        )
     }
 
     private static func configuration(_ properties: ClientProperties, _ servers: [String]) throws

@@ -5,13 +5,15 @@ struct KafkaHabits {
     private static let idleOptions = [
         "--print-metrics": 0, "--show-detailed-stats": 0, "--hide-header": 0, "--from-latest": 0,
         "--payload-monotonic": 0, "--reporting-interval": 1, "--date-format": 1, "--socket-buffer-size": 1,
-        "--timeout": 1, "--num-fetch-threads": 1,
+        "--num-fetch-threads": 1,
     ]
     /// Each takes all the words up to the next option.
     private static let propertyLists = ["--producer-props", "--command-property"]
 
     private(set) var arguments: [String] = []
     private(set) var warnings: [String] = []
+    /// Whether the number of records has Kafka's name, and so its meaning: all that the topic gets.
+    private(set) var countsWarmUp = false
 
     init(_ words: [String]) {
         var rest = words[...]
@@ -35,6 +37,7 @@ struct KafkaHabits {
                 }
                 arguments += ["--rate", whole.map { "\($0)" } ?? text]
             } else {
+                if name == "--num-records" { countsWarmUp = true }
                 arguments.append(word)
             }
         }

@@ -12,6 +12,11 @@ enum LoadSession {
         CommandOption(
             "broker-pid", .integer(1...Int.max),
             summary: "process ID of a local broker, to report its CPU time"),
+        CommandOption(
+            "memory", .byteCount,
+            summary:
+                "for the records that all producers hold, and for those that all consumers fetch ahead [512MiB]"
+        ),
         CommandOption("json", .flag, summary: "print JSON"),
         CommandOption("no-progress", .flag, summary: "show no progress"),
     ]
@@ -24,6 +29,7 @@ enum LoadSession {
     /// Takes the values of `options`.
     static func configure(_ setup: inout LoadSetup, _ command: ParsedCommand) {
         setup.threadLimit = command.integerIfGiven("threads") ?? setup.threadLimit
+        if command.has("memory") { setup.memoryByteCount = Int(command.byteCount("memory")) }
         setup.brokerPID = command.integerIfGiven("broker-pid")
         setup.showsProgress = !command.flag("no-progress")
     }
@@ -31,10 +37,12 @@ enum LoadSession {
     /// - Parameter output: the path of the result file.
     /// - Returns: the exit status.
     static func run(
-        _ setup: LoadSetup, printsJSON: Bool, output: String?, _ measure: (LoadRun) async throws -> LoadResult
+        _ setup: LoadSetup, _ command: ParsedCommand, output: String?,
+        _ measure: (LoadRun) async throws -> LoadResult
     ) async throws -> Int32 {
         if let output { try checkWritable(output) }
         for warning in setup.warnings { warn(warning) }
+        try ClusterAccess.announce(setup.unnamedProfile, setup.settings.access, command)
         let stop = try StopRequest {}
         defer { stop.end() }
         let run = try LoadRun(setup) { stop.isRequested }
@@ -43,13 +51,16 @@ enum LoadSession {
             let result = try await measure(run)
             run.eraseStatus()
             // Before the clean-up, which a second signal cuts short.
-            outcome = .success(try deliver(result, printsJSON: printsJSON, output: output))
+            outcome = .success(try deliver(result, printsJSON: command.flag("json"), output: output))
         } catch LoadError.interrupted {
             run.eraseStatus()
             warn("\(LoadError.interrupted)")
             outcome = .success(interruptedStatus)
         } catch {
             outcome = .failure(error)
+        }
+        if stop.isRequested, let prefix = run.ownPrefix {
+            warn("removing the topics and groups that begin with \(prefix); a second Ctrl-C leaves them")
         }
         for problem in await run.close() { warn(problem) }
         return try outcome.get()

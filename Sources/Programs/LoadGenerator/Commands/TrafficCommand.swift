@@ -40,10 +40,10 @@ package enum TrafficCommand {
             try StandardStream.output.write(text)
             return 0
         case .run(let command):
-            var setup = try TrafficOptions(kind, command).setup
+            var setup = try TrafficOptions(kind, command, countsWarmUp: habits.countsWarmUp).setup
             setup.warnings += habits.warnings
             let output = command.textIfGiven("output")
-            return try await LoadSession.run(setup, printsJSON: command.flag("json"), output: output) { run in
+            return try await LoadSession.run(setup, command, output: output) { run in
                 try await run.open()
                 let warnings = kind.writes ? overruledOptions(command, run.cluster) : []
                 warnings.forEach(warn)
@@ -58,7 +58,7 @@ package enum TrafficCommand {
     /// A warning for each option that cannot have an effect.
     static func idleOptions(_ kind: TrafficKind, _ command: ParsedCommand) -> [String] {
         var foreign = ((kind.writes ? [] : writingOptions) + (kind.reads ? [] : readingOptions)).map(\.name)
-        if kind != .consume, kind.reads { foreign.append("group") }
+        if kind != .consume, kind.reads { foreign += ["group", "timeout"] }
         var warnings = foreign.filter(command.has).map { "--\($0) has no effect on \(kind.rawValue)" }
         let rivals = [
             ("duration", "records"), ("record-bytes", "payload-file"), ("compression-ratio", "payload-file"),
@@ -117,7 +117,7 @@ package enum TrafficCommand {
             summary: "number of producers and of consumers, each with its own connections"),
         CommandOption(
             "records", aliases: ["num-records", "messages"], .integer(1...Int.max),
-            summary: "stop after writing this many records; consume stops soon after reading them"),
+            summary: "records to measure, for which consume waits; --num-records includes the warm-up"),
         CommandOption(
             "output", short: "o", .text, placeholder: "FILE",
             summary: "write a result file for dmq-bench report"),
@@ -176,6 +176,9 @@ package enum TrafficCommand {
         CommandOption("consumers", .integer(1...100_000), summary: "number of consumers [--connections]"),
         CommandOption(
             "group", .text, placeholder: "GROUP", summary: "consume in this group, from its offsets on"),
+        CommandOption(
+            "timeout", .integer(1...86_400_000), placeholder: "MILLISECONDS", default: "10000",
+            summary: "how long consume waits for the next of its --records"),
         CommandOption("fetch-min", .byteCount, default: "1", summary: "minimum size of a fetch response"),
         CommandOption(
             "fetch-size", .byteCount, default: "1MiB", summary: "maximum size of a partition in a response"),

@@ -30,10 +30,13 @@ package struct TrafficOptions: Sendable {
         set { setup.workload.warmUpNanoseconds = newValue }
     }
 
-    init(_ kind: TrafficKind, _ command: ParsedCommand) throws {
-        let (access, properties) = try ClusterAccess.resolve(command)
-        setup = LoadSetup(
-            workload: try Self.workload(kind, command), settings: ClientSettings(access: access))
+    /// - Parameter countsWarmUp: whether `--records` includes the warm-up.
+    init(_ kind: TrafficKind, _ command: ParsedCommand, countsWarmUp: Bool = false) throws {
+        let (access, properties, profile) = try ClusterAccess.resolve(command)
+        var workload = try Self.workload(kind, command)
+        if countsWarmUp, kind.writes { try Self.includeWarmUp(&workload, command) }
+        setup = LoadSetup(workload: workload, settings: ClientSettings(access: access))
+        setup.unnamedProfile = profile
         (setup.settings.access.apiMilliseconds, setup.settings.access.requestMilliseconds) = (10_000, 10_000)
         setup.settings.producer.batchByteCount = Int(command.byteCount("batch"))
         // A record that is measured by itself is not held back for others.
@@ -82,6 +85,7 @@ package struct TrafficOptions: Sendable {
         }
         if kind.writes { workload.rate = command.integerIfGiven("rate") ?? (kind == .endToEnd ? 1000 : nil) }
         workload.recordLimit = command.integerIfGiven("records")
+        workload.idleNanoseconds = .nanoseconds(milliseconds: Int64(command.integer("timeout")))
         workload.durationNanoseconds = command.duration("duration").nanoseconds
         workload.warmUpNanoseconds = command.duration("warm-up").nanoseconds
         if let count = command.integerIfGiven("warm-up-records") {
@@ -91,6 +95,15 @@ package struct TrafficOptions: Sendable {
             workload.warmUpRecordLimit = workload.recordLimit.map { $0 / warmUpDivisor }
         }
         return workload
+    }
+
+    /// As with Kafka's tool, there is a warm-up only if one is asked for.
+    private static func includeWarmUp(_ workload: inout Workload, _ command: ParsedCommand) throws {
+        let total = command.integer("records")
+        let count =
+            command.integerIfGiven("warm-up-records") ?? (command.has("warm-up") ? total / warmUpDivisor : 0)
+        guard count < total else { throw LoadError.input("--warmup-records must be less than --num-records") }
+        (workload.countsWarmUp, workload.warmUpRecordLimit) = (true, count)
     }
 
     private static func payload(_ kind: TrafficKind, _ command: ParsedCommand) throws -> Payload {

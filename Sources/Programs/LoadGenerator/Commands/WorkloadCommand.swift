@@ -117,7 +117,7 @@ package enum WorkloadCommand: String {
             return 0
         }
         let output = command.textIfGiven("output") ?? Self.newFileName(for: command.arguments[0])
-        return try await LoadSession.run(setup, printsJSON: command.flag("json"), output: output) { run in
+        return try await LoadSession.run(setup, command, output: output) { run in
             guard run.workload.findsRate else {
                 try await run.warmUp()
                 return try await run.measure()
@@ -140,11 +140,18 @@ package enum WorkloadCommand: String {
         if let path = command.textIfGiven("driver") {
             driver = try DriverFile(YAMLMapping(readInput(path), path: path))
         }
-        let workload = try workload(command, driver)
-        let (access, properties) = try ClusterAccess.resolve(command, driver: driver.properties)
+        var workload = try workload(command, driver)
+        let dropsRamp = !workload.ramp.isEmpty && (self == .limit || command.has("rate"))
+        if dropsRamp { workload.ramp = [] }
+        let (access, properties, profile) = try ClusterAccess.resolve(command, driver: driver.properties)
         var setup = LoadSetup(workload: workload, settings: ClientSettings(access: access))
         setup.warnings = try setup.settings.set(
             workload.clientProperties + properties, readsQueue: workload.reading == .queue)
+        setup.unnamedProfile = profile
+        if dropsRamp {
+            setup.warnings.append(
+                "producerRateRamp has no effect with \(self == .limit ? "limit" : "--rate")")
+        }
         if workload.expectsTLS, access.tls == nil {
             setup.warnings.append(
                 "the workload is meant for TLS, but the connections have none; use a TLS listener, and set "
@@ -153,9 +160,9 @@ package enum WorkloadCommand: String {
         if setup.settings.producer.transactionalID != nil, workload.transactionMilliseconds == nil {
             throw LoadError.input("transactional.id needs a workload with transactionDurationMs")
         }
-        setup.settings.fit(workload)
         LoadSession.configure(&setup, command)
         (setup.machineCount, setup.meetingName) = (command.integer("machines"), command.text("meeting"))
+        setup.fit()
         setup.keepsTopics = command.flag("keep-topics")
         if workload.findsRate {
             let (p99, step) = goal(command)

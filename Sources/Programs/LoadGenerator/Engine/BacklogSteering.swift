@@ -17,7 +17,8 @@ struct BacklogSteering {
     init(_ workload: Workload) {
         let count = Double(workload.backlogByteCount) / workload.payload.meanByteCount
         // The floor is OpenMessaging's. At a high rate more records than that are always on their way.
-        let usual = max(1_000, (workload.rate ?? 0) * workload.subscriptionsPerTopic / 10)
+        let rate = workload.ramp.reduce(workload.rate ?? 0) { max($0, $1.rate) }
+        let usual = max(1_000, rate * workload.subscriptionsPerTopic / 10)
         (fullCount, drainedCount) = (
             Int(count.rounded(.up)), max(usual, Int((1 - workload.drainRatio) * count))
         )

@@ -10,13 +10,17 @@ struct ClusterFacts: Sendable {
     private(set) var replicaCount = 0
     /// Whether the brokers compress the records themselves.
     private(set) var compresses = false
+    /// Whether they remove records that have a later one with their key. If that is unknown, they may.
+    private(set) var compacts = false
     private(set) var topic: [Setting] = []
     private(set) var brokers: [Setting] = []
 
     init() {}
 
     /// What the client may not ask for is left out.
-    init(_ client: Client, _ description: TopicDescription) async {
+    init(_ client: Client, _ description: TopicDescription, hasKeys: Bool) async {
+        // A compacted topic refuses records without a key.
+        compacts = hasKeys
         (partitionCount, replicaCount) = (
             description.partitions.count, description.partitions.first?.replicas.count ?? 0
         )
@@ -28,6 +32,7 @@ struct ClusterFacts: Sendable {
             if entry.name == "compression.type" {
                 compresses = !["producer", "uncompressed"].contains(value)
             }
+            if entry.name == "cleanup.policy" { compacts = value.contains("compact") }
             if !entry.isDefault || Self.durabilityNames.contains(entry.name) {
                 topic.append((entry.name, value == "\(Int64.max)" ? "never" : value))
             }

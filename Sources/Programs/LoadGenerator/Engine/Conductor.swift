@@ -142,6 +142,32 @@ final class Conductor {
         return try result.get()
     }
 
+    /// Runs work on the first machine alone, and gives its result to all.
+    /// - Parameter nanoseconds: how long it may take.
+    func delegate(_ title: String, nanoseconds: UInt64, _ work: @escaping @Sendable () async throws -> Counts)
+        async -> Result<Counts, LoadError>
+    {
+        if isStopping { return .failure(.cluster("the run has ended early")) }
+        let (isFirst, start) = (place == 0, now)
+        let job = Job { isFirst ? try await work() : Counts() }
+        defer { job.cancel() }
+        while true {
+            let sum = await tick {
+                var counts = job.counts
+                if case .success(let found)? = job.result { counts = counts + found }
+                if now - start > nanoseconds { counts[.impatient] = 1 }
+                return counts
+            }
+            if isStopping { return .failure(.cluster("the run has ended early")) }
+            if sum[.broken] > 0 {
+                return .failure(.cluster(job.error.map { "\($0)" } ?? "the first machine has failed"))
+            }
+            if sum[.busy] == 0 { return .success(sum) }
+            if sum[.impatient] > 0 { return .failure(.cluster("the brokers do not answer")) }
+            show(title)
+        }
+    }
+
     /// Runs a part of the end, and waits a short while for all machines to finish theirs.
     func finish(_ title: String, _ work: @escaping @Sendable () async -> Void) async {
         let (job, start) = (Job(work), now)

@@ -8,6 +8,8 @@ final class Fleet: Sendable {
     private struct Members: Sendable {
         var producers: [LoadedProducer] = []
         var consumers: [LoadedConsumer] = []
+        /// By their numbers among the subscriptions of all topics.
+        var subscriptions: [Int: Subscription] = [:]
         var readers: [Task<Void, Never>] = []
         var clients: [Client] = []
         /// One for each thread that makes records.
@@ -18,21 +20,21 @@ final class Fleet: Sendable {
     private static let concurrentCount = 64
 
     let tallies: [Tally]
+    let settings: ClientSettings
     private let run: RunState
-    private let settings: ClientSettings
     private let threadLimit: Int
     private let threads: ClientThreads
+    private let budget: RecordBudget
     /// The numbers of this machine's clients.
     private let producerNumbers: [Int]
     private let consumerNumbers: [Int]
     private let members = Locked(Members())
 
     /// - Parameter machine: this one's place among the machines of the run, and their number.
-    init(_ run: RunState, _ settings: ClientSettings, threadLimit: Int, machine: (place: Int, count: Int))
-        throws
-    {
-        (self.run, self.settings, self.threadLimit) = (run, settings, threadLimit)
+    init(_ run: RunState, _ setup: LoadSetup, machine: (place: Int, count: Int)) throws {
+        (self.run, settings, threadLimit) = (run, setup.settings, setup.threadLimit)
         let workload = run.workload
+        budget = RecordBudget(byteCount: setup.budgetByteCount, recordByteCount: workload.recordByteCount)
         let clientCount = (workload.producerCount + workload.consumerCount) / machine.count
         let fileLimit = try OpenFileLimit.raise()
         guard clientCount < fileLimit / 2 else {
@@ -62,14 +64,24 @@ final class Fleet: Sendable {
         return counts
     }
 
+    func knownOffsets(withGaps: Bool) -> [KnownOffsets] {
+        members.withLock { $0.subscriptions }.flatMap { number, subscription in
+            subscription.knownOffsets.enumerated().map {
+                KnownOffsets(
+                    KnownOffsets.Key(subscription: number, partition: $0.offset), $0.element,
+                    hasGaps: withGaps)
+            }
+        }
+    }
+
     // MARK: Connecting
 
-    private func makeClient() throws -> (Client, TallyObserver) {
+    private func makeClient(_ budget: RecordBudget? = nil) throws -> (Client, TallyObserver) {
         try members.withLock { members in
             let thread = members.clients.count % threads.count
             let observer = TallyObserver(
                 tally: tallies[thread], recordByteCount: run.workload.recordByteCount,
-                isTransactional: run.workload.transactionMilliseconds != nil)
+                isTransactional: run.workload.transactionMilliseconds != nil, budget: budget)
             var configuration = settings.access
             configuration.observer = observer
             let client = try Client(configuration, on: threads, thread: thread)
@@ -86,7 +98,7 @@ final class Fleet: Sendable {
                 seed: SystemRandom.seed())
         }
         let producers = try producerNumbers.map { number in
-            let (client, observer) = try makeClient()
+            let (client, observer) = try makeClient(budget)
             return try LoadedProducer(number, client, observer, settings, run)
         }
         members.withLock { ($0.producers, $0.values) = (producers, values) }
@@ -94,7 +106,7 @@ final class Fleet: Sendable {
     }
 
     /// - Parameter partitions: those that consumers with fixed partitions divide among themselves.
-    func openConsumers(partitionCount: Int, partitions: [TopicPartition]) throws {
+    func openConsumers(_ cluster: ClusterFacts, partitions: [TopicPartition]) throws {
         let workload = run.workload
         let memberCount = workload.consumersPerSubscription
         var subscriptions: [Int: Subscription] = [:]
@@ -104,7 +116,7 @@ final class Fleet: Sendable {
             // Consumers with fixed partitions may read the same one, so each has ledgers of its own.
             let isOwn = workload.reading == .assigned && memberCount > partitions.count
             let subscription =
-                (isOwn ? nil : subscriptions[place]) ?? Subscription(run, partitionCount: partitionCount)
+                (isOwn ? nil : subscriptions[place]) ?? Subscription(run, cluster)
             subscriptions[place] = subscription
             let consumer = try LoadedConsumer(
                 client, settings, subscription, observer.tally, topic: run.topic(place % workload.topicCount),
@@ -112,6 +124,7 @@ final class Fleet: Sendable {
                 partitions: LoadedConsumer.share(of: partitions, place: number, count: memberCount))
             members.withLock { $0.consumers.append(consumer) }
         }
+        members.withLock { [subscriptions] in $0.subscriptions = subscriptions }
     }
 
     /// - Parameters:
@@ -130,18 +143,25 @@ final class Fleet: Sendable {
         }
     }
 
+    /// Held consumers fetch nothing, so that a backlog stays on the brokers.
+    func holdConsumers(_ holds: Bool) async {
+        if run.holdsConsumers.withLock({ exchange(&$0, with: holds) }) == holds { return }
+        try? await concurrently(members.withLock { $0.consumers }, limit: Self.concurrentCount) {
+            await $0.followHold()
+        }
+    }
+
     // MARK: Writing
 
     /// Writes this machine's share, and returns when all of it is acknowledged or has failed.
     /// - Parameters:
-    ///   - rate, recordLimit: of all machines.
+    ///   - pace, recordLimit: of all machines.
     ///   - start: on the monotonic clock.
-    func write(rate: Int?, recordLimit: Int?, start: UInt64, _ deadline: Deadline)
+    func write(pace: Pace?, recordLimit: Int?, start: UInt64, _ deadline: Deadline)
         async throws -> [ProducerThread.Effort]
     {
         let (producers, values) = members.withLock { ($0.producers, $0.values) }
         let (total, threadCount) = (run.workload.producerCount, values.count)
-        let interval = rate.map { 1e9 / Double($0) } ?? 0
         let shares = (0..<threadCount).map { place in
             let own = stride(from: place, to: producers.count, by: threadCount).map { producers[$0] }
             let limit = recordLimit.map { limit in
@@ -149,11 +169,11 @@ final class Fleet: Sendable {
             }
             // The threads of all machines take turns.
             let schedule = Schedule(
-                start: start + UInt64(Double(own[0].number) * interval),
-                interval: interval * Double(total) / Double(own.count))
+                start: start, pace: pace, first: Double(own[0].number),
+                stride: Double(total) / Double(own.count))
             return ProducerThread(
                 run: run, producers: own, schedule: schedule, deadline: deadline, recordLimit: limit ?? .max,
-                values: values[place])
+                values: values[place], budget: budget)
         }
         let (efforts, isWriting) = (Locked<[ProducerThread.Effort]>([]), Locked(true))
         try await withThrowingTaskGroup(of: Void.self) { group in

@@ -2,8 +2,9 @@ import Base
 
 /// Finds the highest rate that a cluster keeps up: in short steps, and then for the whole duration.
 struct LimitRun {
-    /// A rate that lasts for a step may have used up a burst allowance, or a cache.
-    private static let confirmationCount = 5
+    /// By these shares the rate goes back after each failed confirmation. A rate that lasts for a step may
+    /// have used up a burst allowance or a cache, but the first failure may as well be a passing pause.
+    private static let retreats = [0, 1, 2, 4, 8, 16].map { RateSearch.precision * $0 }
 
     /// A step has at least so many intervals, in which a growing latency can show.
     private static let intervalCount: UInt64 = 12
@@ -28,7 +29,7 @@ struct LimitRun {
             if !lasts { limits = last.bottlenecks }
         }
         var candidate = search.lasting
-        for number in 0..<Self.confirmationCount {
+        for retreat in Self.retreats {
             guard let rate = candidate, rate > 0, !run.isStopping else { break }
             last = try await measure(
                 "confirming \(grouped(rate))/s", rate: rate, run.workload.durationNanoseconds)
@@ -37,7 +38,6 @@ struct LimitRun {
                 limit.rate = rate
                 break
             }
-            let retreat = RateSearch.precision * Double(1 << number)
             (candidate, limits) = (Int(Double(rate) * (1 - retreat)), last.bottlenecks)
         }
         // What matters is whether the generator has spoiled the next higher rate.
@@ -48,7 +48,8 @@ struct LimitRun {
     }
 
     private func measure(_ title: String, rate: Int?, _ nanoseconds: UInt64) async throws -> Measurement {
-        var plan = Phase.Plan(title: title, rate: rate, nanoseconds: nanoseconds)
+        var plan = Phase.Plan(title: title, pace: rate.map { Pace(rate: $0) }, nanoseconds: nanoseconds)
+        plan.outwaitsQuota = true
         plan.intervalNanoseconds = max(1, min(plan.intervalNanoseconds, nanoseconds / Self.intervalCount))
         return try await run.measure(plan)
     }

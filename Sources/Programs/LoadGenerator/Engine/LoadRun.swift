@@ -23,8 +23,11 @@ package final class LoadRun {
     private var opened: (run: RunState, fleet: Fleet, cluster: ClusterFacts)?
     /// Where the partitions end that a run without producers reads.
     private var ends: [[TopicPartition: Offset]] = []
-    /// How often each record is to be read; nil if that is unknown.
-    private var readCount: Int?
+    /// Nil if it is unknown how often each record is to be read.
+    private var audit: Audit?
+    /// Whether this machine makes the topics and removes them.
+    private var isFirst = true
+    private var warmUpRecordCount = 0
     /// By how much a latency between two machines may be wrong.
     private var clockErrorNanoseconds: UInt64?
     /// The failures of the warm-up.
@@ -33,7 +36,7 @@ package final class LoadRun {
 
     init(_ setup: LoadSetup, isSignalled: @escaping @Sendable () -> Bool = { false }) throws {
         var setup = setup
-        setup.settings.fit(setup.workload)
+        setup.fit()
         self.setup = setup
         client = try Client(setup.settings.access)
         conductor = Conductor(client, showsProgress: setup.showsProgress, isSignalled: isSignalled)
@@ -44,6 +47,10 @@ package final class LoadRun {
     var isStopping: Bool { conductor.isStopping }
     /// Known after `open`.
     var cluster: ClusterFacts { opened?.cluster ?? ClusterFacts() }
+
+    /// What the names of the run's own topics begin with; nil while it has none to remove.
+    var ownPrefix: String? { workload.namedTopic == nil && !setup.keepsTopics ? opened?.run.prefix : nil }
+    private var meetingTopic: String { "\(workload.topicPrefix)-meeting-\(setup.meetingName)" }
 
     func eraseStatus() { conductor.eraseStatus() }
 
@@ -57,13 +64,15 @@ package final class LoadRun {
 
     func warmUp(rate: Int?) async throws {
         guard workload.writes, workload.warmUpNanoseconds > 0, workload.warmUpRecordLimit != 0 else { return }
-        var plan = Phase.Plan(title: "warming up", rate: rate, nanoseconds: workload.warmUpNanoseconds)
+        var plan = Phase.Plan(
+            title: "warming up", pace: rate.map { Pace(rate: $0) }, nanoseconds: workload.warmUpNanoseconds)
         plan.recordLimit = workload.warmUpRecordLimit
         let result = try await measure(plan)
         try conductor.checkGoesOn()
         if result.written?.recordCount == 0, let error = result.firstError {
             throw LoadError.cluster("no record was written: \(error)")
         }
+        warmUpRecordCount = result.queuedCount
         earlierFailures = (result.failureCount, result.firstError)
     }
 
@@ -75,30 +84,39 @@ package final class LoadRun {
         }
         if setup.machineCount > 1 { try await meet() }
         let run = RunState(workload, id: conductor.meeting?.runID ?? SystemRandom.seed())
-        let (settings, client, fixtures, isFirst) = (setup.settings, client, fixtures, conductor.place == 0)
-        let fleet = try Fleet(
-            run, settings, threadLimit: setup.threadLimit, machine: (conductor.place, conductor.machineCount))
+        isFirst = conductor.place == 0
+        let (settings, client, fixtures, isFirst) = (setup.settings, client, fixtures, isFirst)
+        let fleet = try Fleet(run, setup, machine: (conductor.place, conductor.machineCount))
         opened = (run, fleet, ClusterFacts())
         try await conductor.together("creating topics") {
             if isFirst { try await fixtures.create(run, settings) }
         }
-        let (cluster, ends) = try await conductor.together("connecting") {
+        let isolation = settings.group.fetching.isolation
+        let (cluster, begins, ends) = try await conductor.together("connecting") {
+            let workload = run.workload
             let topic = try await client.topic(run.topic(0), milliseconds: settings.access.apiMilliseconds)
-            let ends =
-                run.workload.writes ? [:] : try await Self.ends(of: topic, client, run.workload, settings)
-            let partitions = topic.topicPartitions.filter { run.workload.writes || ends[$0] != nil }
-            try fleet.openConsumers(partitionCount: topic.partitions.count, partitions: partitions)
-            if run.workload.writes { try await fleet.startReading(at: .latest) }
-            let cluster = await ClusterFacts(client, topic)
+            let cluster = await ClusterFacts(client, topic, hasKeys: workload.keys != nil)
+            let isShared = workload.stampSize != .none && workload.namedTopic != nil
+            let begins = try await client.offsets(
+                isShared ? topic.topicPartitions : [], .latest, isolation: isolation)
+            let ends = workload.writes ? [:] : try await Self.ends(of: topic, client, workload, settings)
+            let partitions = topic.topicPartitions.filter { workload.awaitsRecords || ends[$0] != nil }
+            try fleet.openConsumers(cluster, partitions: partitions)
+            if workload.writes { try await fleet.startReading(at: .latest) }
             try await fleet.openProducers(isCompressed: cluster.compresses)
-            return (cluster, ends)
+            return (cluster, begins.mapValues(\.offset), ends)
         }
         opened = (run, fleet, cluster)
         let (isAssigned, memberCount) = (workload.reading == .assigned, workload.consumersPerSubscription)
-        if !isAssigned || memberCount <= cluster.partitionCount {
-            readCount = workload.reads ? workload.subscriptionsPerTopic : nil
+        if workload.stampSize != .none, !isAssigned || memberCount <= cluster.partitionCount {
+            audit = Audit(
+                LogInspection(run: run, settings: settings, cluster: cluster, begins: begins), fleet,
+                conductor)
         }
-        let partitions = ends.keys.sorted { $0.partition < $1.partition }
+        let partitions = (0..<cluster.partitionCount).map {
+            TopicPartition(topic: run.topic(0), partition: Int32($0))
+        }
+        .filter { workload.awaitsRecords || ends[$0] != nil }
         self.ends = (0..<(isAssigned ? memberCount : 1)).map { place in
             guard isAssigned else { return ends }
             let own = LoadedConsumer.share(of: partitions, place: place, count: memberCount)
@@ -111,7 +129,7 @@ package final class LoadRun {
     }
 
     private func meet() async throws {
-        let topic = "\(workload.topicPrefix)-meeting-\(setup.meetingName)"
+        let topic = meetingTopic
         for attempt in 1... {
             do {
                 try await conductor.together("connecting") { [meetingPlace, workload] in
@@ -143,7 +161,7 @@ package final class LoadRun {
         }
         let ends = try await client.offsets(partitions, .latest, isolation: isolation).mapValues(\.offset)
             .filter { $0.value > begins[$0.key] ?? .zero }
-        guard ends.isEmpty else { return ends }
+        guard ends.isEmpty, !workload.awaitsRecords else { return ends }
         let rest = workload.namedGroup.map { " after the offsets of group \($0)" } ?? ""
         throw LoadError.cluster("topic \(topic.name) is empty\(rest): produce first")
     }
@@ -201,8 +219,10 @@ package final class LoadRun {
     /// Runs the workload as it is described.
     package func measure() async throws -> LoadResult {
         var plan = Phase.Plan(
-            title: workload.name, rate: workload.rate, nanoseconds: workload.durationNanoseconds)
-        (plan.recordLimit, plan.isOpenEnded) = (workload.recordLimit, workload.recordLimit != nil)
+            title: workload.name, pace: workload.rate.map { Pace(rate: $0, ramp: workload.ramp) },
+            nanoseconds: workload.durationNanoseconds)
+        plan.recordLimit = workload.recordLimit.map { $0 - (workload.countsWarmUp ? warmUpRecordCount : 0) }
+        plan.isOpenEnded = plan.recordLimit != nil
         plan.buildsBacklog = workload.backlogByteCount > 0
         var measurement = try await measure(plan)
         measurement.failureCount += earlierFailures.count
@@ -217,7 +237,7 @@ package final class LoadRun {
         }
         let before = await conductor.sum(fleet.counts)
         let phase = Phase(
-            plan, run, fleet, conductor, readCount: readCount, start: await agreeOnStart(run), before: before)
+            plan, run, fleet, conductor, audit, start: await agreeOnStart(run), before: before)
         let own = ProcessorTime.ofThisProcess()
         let broker = try setup.brokerPID.map { try ProcessorTime.of(pid: $0) }
 
@@ -252,21 +272,23 @@ package final class LoadRun {
             invariantFailed("a run has a result before it is open")
         }
         let total = await conductor.sum(fleet.counts)
+        var findings: (outcome: Result<Audit.Findings, LoadError>, missingCount: Int)?
+        if let audit, !measurement.isCutShort {
+            findings = (await audit.conclude(total), total.missingCount(readCount: audit.readCount))
+        }
         var result = LoadResult(
             name: workload.name, startTime: startTime, settings: setup.described(cluster),
             measurement: measurement)
         result.isInterrupted = conductor.isInterrupted
         result.clockErrorNanoseconds = workload.reads ? clockErrorNanoseconds : nil
         if workload.stampSize != .none, conductor.meetingFailure == nil {
-            let check = LoadResult.Check(total, readCount: measurement.isCutShort ? nil : readCount, workload)
-            result.check = check
-            if !check.isClean { result.measurement.fail(check.text) }
+            result.judge(total, workload, findings)
         }
         if let failure = conductor.meetingFailure {
             result.measurement.fail("\(failure), so the figures may be those of this machine alone")
             result.measurement.rate = nil
         }
-        result.notes = setup.warnings + result.observations(setup, total)
+        result.notes = setup.warnings + result.notes + result.observations(setup, total)
         if setup.keepsTopics {
             result.notes.append("the topics and groups that begin with \(run.prefix) are kept")
         }
@@ -283,9 +305,18 @@ package final class LoadRun {
             await conductor.finish("leaving groups") { await fleet.closeConsumers() }
             await fleet.close()
         }
-        await conductor.leaveMeeting(waits: !meetingPlace.topics.names.isEmpty)
+        let hasMadeMeeting = !meetingPlace.topics.names.isEmpty
+        await conductor.leaveMeeting(waits: hasMadeMeeting)
         var problems = await meetingPlace.topics.remove()
         if !setup.keepsTopics { problems += await fixtures.remove() }
+        if conductor.meetingFailure != nil, let prefix = opened?.run.prefix {
+            if !isFirst, !setup.keepsTopics {
+                problems.append(
+                    "the first machine removes the topics and groups that begin with \(prefix); they remain if it has died"
+                )
+            }
+            if !hasMadeMeeting { problems.append("topic \(meetingTopic) may remain") }
+        }
         conductor.eraseStatus()
         await client.close()
         return problems

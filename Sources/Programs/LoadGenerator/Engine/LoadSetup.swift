@@ -9,12 +9,17 @@ struct LoadSetup: Sendable {
     var settings: ClientSettings
     /// The most threads that make records, and the most network threads of the clients.
     var threadLimit = Machine.coreCount
+    /// For the records that the producers of this machine hold together, and again for those of its
+    /// consumers. Nil: 512 MiB, or one client's buffer if that is larger.
+    var memoryByteCount: Int?
     var machineCount = 1
     /// Tells runs apart that meet at the same time.
     var meetingName = "default"
     var keepsTopics = false
     var brokerPID: Int?
     var showsProgress = false
+    /// The current profile, if it alone has chosen the cluster.
+    var unnamedProfile: String?
     /// What a search for the limit looks for, in words.
     var goal: String?
     /// What was given and has no effect, or is expected and missing. The result repeats them as notes.
@@ -25,6 +30,18 @@ struct LoadSetup: Sendable {
 typealias Setting = (name: String, value: String)
 
 extension LoadSetup {
+    var budgetByteCount: Int {
+        memoryByteCount
+            ?? max(512 << 20, settings.producer.bufferByteCount, settings.group.fetching.prefetchByteCount)
+    }
+
+    /// Adapts the settings of the clients to the workload and to the memory.
+    mutating func fit() {
+        settings.fit(workload)
+        let share = budgetByteCount / max(1, workload.consumerCount / machineCount)
+        settings.group.fetching.prefetchByteCount = min(settings.group.fetching.prefetchByteCount, share)
+    }
+
     /// What the machines of a run must agree on.
     var purpose: [String] {
         let own: [Setting] = [
@@ -68,6 +85,12 @@ extension LoadSetup {
                     ?? ("duration", DurationText.format(nanoseconds: workload.durationNanoseconds)),
                 ("warm-up", DurationText.format(nanoseconds: workload.warmUpNanoseconds)),
             ]
+            if !workload.ramp.isEmpty {
+                let points = workload.ramp.map {
+                    "\(DurationText.format(nanoseconds: $0.nanoseconds))=\($0.rate)"
+                }
+                list.append(("ramp", points.joined(separator: " ")))
+            }
             if let count = workload.warmUpRecordLimit { list.append(("warm-up-records", "\(count)")) }
             if let keys = workload.keys { list.append(("key-order", keys.isRandom ? "random" : "in turn")) }
             if let time = workload.transactionMilliseconds { list.append(("transaction-ms", "\(time)")) }
@@ -95,6 +118,9 @@ extension LoadSetup {
                 ("idempotence", "\(settings.isIdempotent)"), ("in-flight", "\(producer.inFlightPerBroker)"),
                 ("buffer", "\(producer.bufferByteCount)"), ("request-bytes", "\(producer.requestByteCount)"),
             ]
+            if budgetByteCount / producer.bufferByteCount < workload.producerCount / machineCount {
+                list.append(("all-buffers", "\(budgetByteCount)"))
+            }
             if let level = producer.compressionLevel { list.append(("level", "\(level)")) }
             if producer.isRackAware { list.append(("rack-aware", "true")) }
         }

@@ -26,12 +26,17 @@ final class LoadedConsumer: Sendable {
         group: String, partitions: [TopicPartition]
     ) throws(ClientError) {
         (self.client, self.subscription, self.tally) = (client, subscription, tally)
-        let fetching = settings.group.fetching
+        var fetching = settings.group.fetching
+        // Retention may overtake a slow consumer.
+        fetching.resetPosition = .earliest
         switch subscription.run.workload.reading {
         case .assigned: reader = .assigned(try Consumer(client, fetching), partitions)
         case .group:
             var configuration = settings.group
             (configuration.groupID, configuration.subscription) = (group, .names([topic]))
+            configuration.rebalanced = { [run = subscription.run] consumer, change in
+                if case .assigned = change { await Self.follow(run, consumer) }
+            }
             reader = .group(try GroupConsumer(client, configuration))
         case .queue:
             var configuration = ShareConsumerConfiguration(groupID: group, topics: [topic])
@@ -63,6 +68,26 @@ final class LoadedConsumer: Sendable {
         }
     }
 
+    /// Stops or resumes fetching, as `RunState.holdsConsumers` says. A queue's consumer fetches only while
+    /// its reader waits, so that one need only rest.
+    func followHold() async {
+        if case .group(let consumer) = reader { await Self.follow(subscription.run, consumer) }
+    }
+
+    /// A rebalance and the end of a backlog may call it at once, so it looks again after each change.
+    private static func follow(_ run: RunState, _ consumer: GroupConsumer) async {
+        var applied: Bool?
+        while case let isHeld = run.holdsConsumers.withLock({ $0 }), isHeld != applied {
+            let partitions = consumer.assignment
+            if isHeld {
+                try? await consumer.pause(partitions)
+            } else {
+                try? await consumer.resume(partitions)
+            }
+            applied = isHeld
+        }
+    }
+
     /// Reads until the task is cancelled.
     /// - Parameter reached: gets the position after each fetch.
     func read(reached: (TopicPartition, Offset) -> Void = { _, _ in }) async {
@@ -80,8 +105,10 @@ final class LoadedConsumer: Sendable {
     private func read(_ batches: FetchedBatches, _ reached: (TopicPartition, Offset) -> Void) async throws {
         let decompressor = Decompressor()
         for try await batch in batches {
-            while isHeld { try await client.pause(milliseconds: Self.heldMilliseconds) }
-            try subscription.receive(from: batch.partition, tally) { delivery in
+            let offsets = CollectionOfOne(batch.position.rawValue..<batch.nextPosition.rawValue)
+            try subscription.receive(
+                from: batch.partition, offsets: offsets, hasGaps: batch.hasGaps(from: batch.position), tally
+            ) { delivery in
                 try batch.forEach(decompressor) { record, _ in
                     delivery.take(record)
                     return true
@@ -96,9 +123,11 @@ final class LoadedConsumer: Sendable {
         while !Task.isCancelled {
             while isHeld { try await client.pause(milliseconds: Self.heldMilliseconds) }
             guard let batch = try await consumer.fetch(milliseconds: nil) else { continue }
-            try subscription.receive(from: batch.partition, tally) { delivery in
-                try batch.forEach(decompressor) { record, _, deliveryCount in
-                    delivery.take(record, deliveryCount: deliveryCount)
+            try subscription.receive(
+                from: batch.partition, offsets: batch.offsets, hasGaps: batch.hasGaps, tally
+            ) { delivery in
+                try batch.forEach(decompressor) { record, _, _ in
+                    delivery.take(record)
                     return true
                 }
             }

@@ -177,8 +177,9 @@ final class Meeting {
                 ? step == Self.greetingStep && record.offset >= freshOffset
                 : step > Self.listStep && members.contains(sender)
             {
-                let earlier = part == 0 ? [] : inbox[step]?[sender]?.bytes ?? []
-                inbox[step, default: [:]][sender] = (earlier + (record.value ?? []), part == partCount - 1)
+                var bytes = part == 0 ? [] : inbox[step]?.removeValue(forKey: sender)?.bytes ?? []
+                bytes += record.value ?? []
+                inbox[step, default: [:]][sender] = (bytes, part == partCount - 1)
             }
         }
     }

@@ -15,6 +15,15 @@ struct Counts: Sendable {
         case foreign
         /// How often a group's member has given up partitions.
         case rebalances
+        /// Responses that tell of a quota, and threads whose consumers wait for one or have just done so.
+        case throttledRequests, throttledConsumers
+        /// The offsets that the logs have given out during the run, and 1 if they may be compacted.
+        case logOffsets, logCompacts
+        /// Of the offsets that subscriptions lack: those with a record of the run, those that could not be
+        /// read in time, and those before the start of their log.
+        case logUnread, logUnseen, logDeleted
+        /// Offsets that a subscription has read, and that the log no longer has, or has with another record.
+        case truncated
         /// Consumers that have ended with an error.
         case failedConsumers
         /// Partitions that members of groups have, and the members that have any.
@@ -35,6 +44,10 @@ struct Counts: Sendable {
         get { values[name.rawValue] }
         set { values[name.rawValue] = newValue }
     }
+
+    /// The acknowledged records that subscriptions lack.
+    /// - Parameter readCount: how often each record is to be read.
+    func missingCount(readCount: Int) -> Int { max(0, self[.written] * readCount - self[.read]) }
 
     static func + (left: Counts, right: Counts) -> Counts {
         var sum = left

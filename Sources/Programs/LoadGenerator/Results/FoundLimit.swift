@@ -58,7 +58,7 @@ struct FoundLimit: Sendable {
     private func fault(of measurement: Measurement, _ flow: Flow) -> String? {
         let fault: String
         if measurement.failureCount + measurement.unreadCount > 0 {
-            fault = "records fail or are lost"
+            fault = "records fail or are not read"
         } else if measurement.unsentShare > Self.toleratedShortfall {
             fault = "the producers fall behind"
         } else if Self.grows(flow, within: measurement.offeredNanoseconds) {

@@ -6,13 +6,21 @@ internal import TextFormats
 package struct LoadResult: Sendable {
     /// What the consumers have found in all records of the run, those of the warm-up included.
     struct Check: Sendable {
-        /// Acknowledged records that a subscription has not got. Each is nil if it was not checked.
+        /// Acknowledged records that the log should have, and lacks. Each is nil if it was not checked.
         var lostCount: Int?
         var repeatedCount: Int?
         var reorderedCount: Int?
+        /// The other records that subscriptions lack: those that the log has, and those that it has deleted.
+        var unreadCount = 0
+        var deletedCount = 0
 
         var entries: [(name: String, count: Int?)] {
             [("lost", lostCount), ("repeated", repeatedCount), ("reordered", reorderedCount)]
+        }
+
+        /// Only those that there are.
+        var unchecked: [(name: String, count: Int?)] {
+            [("unread", unreadCount), ("deleted", deletedCount)].filter { $0.1 != 0 }
         }
 
         var isClean: Bool { entries.allSatisfy { $0.count ?? 0 == 0 } }
@@ -52,8 +60,26 @@ package struct LoadResult: Sendable {
             notes.append(
                 "the values compress \(factor)-fold, so the brokers get far fewer bytes than MB/s says")
         }
+        if !setup.workload.writes, let limit = setup.workload.recordLimit,
+            let count = measurement.read?.recordCount, count < limit
+        {
+            notes.append("only \(grouped(count)) of \(grouped(limit)) records have come")
+        }
         if setup.workload.writes, setup.settings.producer.acknowledgement == .none {
             notes.append("with acks=0 a record counts as written when it is sent")
+        }
+        if total[.throttledRequests] > 0 {
+            notes.append(
+                "a quota limits the figures: the brokers have throttled \(grouped(total[.throttledRequests])) requests"
+            )
+        }
+        if check?.isClean == false, !setup.settings.isIdempotent {
+            notes.append(
+                "producers without idempotence repeat and reorder records when they retry, and without "
+                    + "acks=all a change of leaders may lose some")
+        }
+        if check != nil, total[.failed] > 0 {
+            notes.append("\(grouped(total[.failed])) records have failed, and can hide as many lost ones")
         }
         if total[.foreign] > 0 {
             notes.append("others write to the topic too; their \(total[.foreign]) records are not counted")
@@ -69,13 +95,51 @@ package struct LoadResult: Sendable {
     }
 }
 
-extension LoadResult.Check {
-    /// - Parameter readCount: how often each record is to be read; nil if losses cannot be told.
-    init(_ total: Counts, readCount: Int?, _ workload: Workload) {
-        lostCount = readCount.map { max(0, total[.written] * $0 - total[.read]) }
-        guard workload.stampSize == .full else { return }
-        repeatedCount = total[.repeated]
-        if workload.reading != .queue { reorderedCount = total[.reordered] }
+// MARK: The verdict
+
+extension LoadResult {
+    /// Sets `check`, and adds what follows from it to the failures and the notes.
+    /// - Parameter audit: what the logs say about the `missingCount` records that subscriptions lack; nil if
+    ///   losses cannot be told.
+    mutating func judge(
+        _ total: Counts, _ workload: Workload,
+        _ audit: (outcome: Result<Audit.Findings, LoadError>, missingCount: Int)?
+    ) {
+        var check = Check()
+        if workload.stampSize == .full {
+            check.repeatedCount = total[.repeated]
+            if workload.reading != .queue { check.reorderedCount = total[.reordered] }
+        }
+        var stall: String?
+        switch audit {
+        case nil: break
+        case (.success(let findings), _)?:
+            (check.lostCount, check.unreadCount) = (findings.lostCount, findings.unreadCount)
+            check.deletedCount = findings.deletedCount
+            let unread = "\(grouped(check.unreadCount)) records are unread"
+            if check.unreadCount > 0, findings.isThrottled {
+                notes.append("\(unread) and unchecked, because a quota holds the consumers back")
+            } else if check.unreadCount > 0 {
+                stall = "\(unread), but not lost: the consumers have stopped getting records"
+            }
+            if check.deletedCount > 0 {
+                notes.append(
+                    "retention, compaction or a request has deleted \(grouped(check.deletedCount)) records "
+                        + "before they were read")
+            }
+        case (.failure(let error), 0)?:
+            check.lostCount = 0
+            if !isInterrupted {
+                notes.append("all records were read, but the logs were not looked at: \(error)")
+            }
+        case (.failure(let error), let count)?:
+            if !isInterrupted {
+                stall = "\(grouped(count)) records were not read, and the logs cannot be looked at: \(error)"
+            }
+        }
+        self.check = check
+        if !check.isClean { measurement.fail(check.text) }
+        if let stall { measurement.fail(stall) }
     }
 }
 
@@ -93,7 +157,8 @@ extension LoadResult {
             json.object("settings") { json in for (name, value) in settings { json.field(name, value) } }
             measurement.write(to: &json, isWhole: isWhole)
             if let check {
-                json.object("check") { json in for (name, count) in check.entries { json.field(name, count) }
+                json.object("check") { json in
+                    for (name, count) in check.entries + check.unchecked { json.field(name, count) }
                 }
             }
             if let limit { json.object("limit") { limit.write(to: &$0) } }
@@ -121,7 +186,8 @@ extension LoadResult {
         check = json["check"].map {
             Check(
                 lostCount: $0["lost"]?.count, repeatedCount: $0["repeated"]?.count,
-                reorderedCount: $0["reordered"]?.count)
+                reorderedCount: $0["reordered"]?.count, unreadCount: $0["unread"]?.count ?? 0,
+                deletedCount: $0["deleted"]?.count ?? 0)
         }
         limit = json["limit"].map(FoundLimit.init)
         clockErrorNanoseconds = json["clockErrorNanoseconds"]?.nanoseconds

@@ -13,8 +13,9 @@ package struct Measurement: Sendable {
         ("p50", 50), ("p90", 90), ("p99", 99), ("p99.9", 99.9), ("p99.99", 99.99), ("max", 100),
     ]
 
-    /// The records a second that were due; nil for as many as possible.
+    /// The records a second that were due, with a ramp at its start; nil for as many as possible.
     var rate: Int?
+    var ramp: [Pace.Point] = []
     /// For how long they were due; 0 if a number of records has ended the phase.
     var offeredNanoseconds: UInt64
     /// The records that the producers have taken.
@@ -36,6 +37,7 @@ package struct Measurement: Sendable {
     /// Why the generator was the limit.
     var bottlenecks: [String] = []
 
+    var pace: Pace? { rate.map { Pace(rate: $0, ramp: ramp) } }
     var seconds: Double { max(written?.seconds ?? 0, read?.seconds ?? 0) }
 
     /// The flow whose latency matters most: to the consumers if that was measured.
@@ -48,7 +50,7 @@ package struct Measurement: Sendable {
 
     /// The share of the records that were due and that the producers have not taken in time.
     var unsentShare: Double {
-        let due = Double(rate ?? 0) * Double(offeredNanoseconds) / 1e9
+        let due = pace?.dueCount(within: offeredNanoseconds) ?? 0
         return due < 1 ? 0 : max(0, (due.rounded(.down) - Double(queuedCount)) / due)
     }
 
@@ -86,6 +88,16 @@ extension Measurement {
     func write(to json: inout JSONText, isWhole: Bool) {
         json.field("seconds", seconds)
         if let rate { json.field("offeredRecordsPerSecond", rate) }
+        if !ramp.isEmpty {
+            json.array("ramp") { json in
+                for point in ramp {
+                    json.object { json in
+                        json.field("nanoseconds", point.nanoseconds)
+                        json.field("recordsPerSecond", point.rate)
+                    }
+                }
+            }
+        }
         json.field("offeredNanoseconds", offeredNanoseconds)
         json.field("queuedRecords", queuedCount)
         for (name, flow) in [("written", written), ("read", read)] {
@@ -127,6 +139,11 @@ extension Measurement {
         self.init(
             rate: json["offeredRecordsPerSecond"]?.count,
             offeredNanoseconds: json["offeredNanoseconds"]?.nanoseconds ?? 0)
+        ramp = (json["ramp"]?.array ?? []).map {
+            Pace.Point(
+                nanoseconds: $0["nanoseconds"]?.nanoseconds ?? 0, rate: $0["recordsPerSecond"]?.count ?? 0)
+        }
+        guard Pace.isInOrder(ramp) else { throw .input("the times of its ramp go back") }
         if let flow = json["written"] { written = try Flow(flow) }
         if let flow = json["read"] { read = try Flow(flow) }
         guard written != nil || read != nil else { throw .input("it has no measurement") }

@@ -107,8 +107,10 @@ extension LoadResult {
 
 extension LoadResult.Check {
     var text: String {
-        entries.map { name, count in count.map { "\(grouped($0)) \(name)" } ?? "\(name): not checked" }
-            .joined(separator: ", ")
+        (entries + unchecked).map { name, count in
+            count.map { "\(grouped($0)) \(name)" } ?? "\(name): not checked"
+        }
+        .joined(separator: ", ")
     }
 }
 

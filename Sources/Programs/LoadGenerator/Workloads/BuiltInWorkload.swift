@@ -32,6 +32,11 @@ struct BuiltInWorkload {
             "partitionsPerTopic: 16", "messageSize: 1024", "producersPerTopic: 2",
             "consumerPerSubscription: 4", "producerRate: 30000", "consumerBacklogSizeGB: 1"),
         BuiltInWorkload(
+            "ramp", "The rate rises from 1,000 to 50,000 records a second, stays there, and drops",
+            "partitionsPerTopic: 16", "messageSize: 1024", "producersPerTopic: 2",
+            "consumerPerSubscription: 2", "producerRate: 1000",
+            "producerRateRamp: 40s=50000, 50s=50000, 50s=1000"),
+        BuiltInWorkload(
             "transactions", "Producers commit every 100 ms, and consumers read committed records",
             "partitionsPerTopic: 16", "messageSize: 1024", "producersPerTopic: 4",
             "consumerPerSubscription: 2", "producerRate: 10000", "transactionDurationMs: 100"),

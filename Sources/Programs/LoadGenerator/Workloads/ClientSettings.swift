@@ -126,8 +126,6 @@ struct ClientSettings: Sendable {
         if workload.transactionMilliseconds != nil, !hasIsolation {
             group.fetching.isolation = .readCommitted
         }
-        // Its members rest while the backlog grows.
-        if workload.backlogByteCount > 0 { group.pollMilliseconds = .max }
     }
 
     var isIdempotent: Bool { producer.isIdempotent ?? (producer.acknowledgement == .all) }

@@ -38,6 +38,8 @@ struct Workload: Sendable {
     var expectsTLS = false
     /// Records a second over all producers; nil for as many as the cluster takes.
     var rate: Int?
+    /// How the rate changes after the warm-up.
+    var ramp: [Pace.Point] = []
     /// Whether the rate is to be found.
     var findsRate = false
     /// How long each transaction takes records; nil without transactions.
@@ -51,12 +53,18 @@ struct Workload: Sendable {
     var recordLimit: Int?
     var warmUpNanoseconds: UInt64 = 60_000_000_000
     var warmUpRecordLimit: Int?
+    /// Whether `recordLimit` includes the records of the warm-up.
+    var countsWarmUp = false
+    /// How long a run without producers waits for the next of its `recordLimit` records.
+    var idleNanoseconds: UInt64 = 10_000_000_000
 
     var producerCount: Int { topicCount * producersPerTopic }
     var subscriptionCount: Int { consumersPerSubscription > 0 ? topicCount * subscriptionsPerTopic : 0 }
     var consumerCount: Int { subscriptionCount * consumersPerSubscription }
     var writes: Bool { producerCount > 0 }
     var reads: Bool { consumerCount > 0 }
+    /// Whether the consumers wait for records that the topic does not have yet.
+    var awaitsRecords: Bool { writes || recordLimit != nil }
 
     /// The mean size of key and value.
     var recordByteCount: Double { payload.meanByteCount + Double(keys?.byteCount ?? 0) }

@@ -10,7 +10,7 @@ struct WorkloadFile {
         case producersPerTopic, consumerPerSubscription, producerRate, consumerBacklogSizeGB
         case backlogDrainRatio, testDurationMinutes, warmupDurationMinutes
         // Ours.
-        case keyCount, subscriptionType, transactionDurationMs, clientConfig, expectsTLS
+        case keyCount, subscriptionType, transactionDurationMs, clientConfig, expectsTLS, producerRateRamp
     }
 
     /// As the keys of OpenMessaging.
@@ -76,6 +76,10 @@ struct WorkloadFile {
         if values[.producerRate]?.word != "unlimited" {
             result.rate = try integer(.producerRate, 0...1_000_000_000).flatMap { $0 == 0 ? nil : $0 }
             result.findsRate = result.rate == nil
+        }
+        if let ramp = values[.producerRateRamp] {
+            guard result.rate != nil else { throw ramp.wrong("it needs a producerRate to begin with") }
+            result.ramp = try ramp.ramp()
         }
         result.transactionMilliseconds = try integer(.transactionDurationMs, 1...50_000).map { Int64($0) }
         result.backlogByteCount = Int((try values[.consumerBacklogSizeGB]?.number(0...1e6) ?? 0) * 0x1p30)

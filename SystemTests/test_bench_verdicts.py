@@ -1,0 +1,256 @@
+"""dmq-bench calls a record lost or repeated only if the log says so, whatever happens to its consumers."""
+
+import contextlib
+import random
+import struct
+import time
+from collections import Counter
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+from bench_runs import CLEAN, PROMPT_RETENTION, Run, bench, each, is_writing, names, write
+from cheating_proxy import FETCH, Cheat, Cheater, RequestProxy, api_key
+from commands import dmq
+from kafka_installation import KafkaInstallation
+from scripts.ports import free_port
+from scripts.waiting import eventually
+
+SMALL = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+SHAPES = {
+    "group": [],
+    "new protocol": ["-X", "group.protocol=consumer", "--set", "subscriptionsPerTopic=2"],
+    "queue": ["--set", "subscriptionType=share"],
+    "transactions": ["--set", "transactionDurationMs=100"],
+    "transactional queue": ["--set", "transactionDurationMs=100", "--set", "subscriptionType=share"],
+}
+# Consumers that fetch every 3 s, from logs that keep a fraction of that.
+LATE = each("-X", {"fetch.min.bytes": 100_000_000, "fetch.max.wait.ms": 3000})
+RETENTION = each("--topic-config", {"retention.ms": 300, "segment.ms": 200}) + LATE
+KEYS = each("--set", {"keyDistributor": "KEY_ROUND_ROBIN", "keyCount": 10})
+COMPACTION = KEYS + LATE + each("--topic-config", {"cleanup.policy": "compact", "segment.ms": 200})
+COMPACTION += ["--topic-config", "min.cleanable.dirty.ratio=0.01"]
+# What a Cheater needs.
+PLAIN_PRODUCER = each("-X", {"acks": 1, "max.in.flight.requests.per.connection": 1, "linger.ms": 20})
+PLAIN_PRODUCER += each("--set", {"partitionsPerTopic": 1, "payloadFile": "value"})
+# The digits tell how many records a request has.
+DIGITS = b"0123456789"
+
+
+def load(seconds, address, *options):
+    times = ["--duration", f"{seconds}s", "--warm-up", "0s", "--rate", 300, "--set", "messageSize=100"]
+    return ["run", "latency", *times, "--set", "partitionsPerTopic=2", *options, "--json", "-b", address]
+
+
+def verdict(result):
+    return {name: result["check"][name] or 0 for name in CLEAN}
+
+
+class Node:
+    """One node that keeps its ports and its data when it is killed, with a listener for each proxy."""
+
+    def __init__(self, system, kafka=None):
+        self.system, self.kafka, self.data = system, kafka, system.new_path("data")
+        self.address, self.proxies = f"127.0.0.1:{free_port()}", contextlib.ExitStack()
+        self.listeners = {"PLAINTEXT": (self.address, self.address)}
+
+    def behind_proxy(self, answer):
+        port = free_port()
+        address = f"127.0.0.1:{self.proxies.enter_context(RequestProxy(port, answer)).port}"
+        self.listeners[f"PROXY{len(self.listeners)}"] = (f"127.0.0.1:{port}", address)
+        return address
+
+    def start(self):
+        own, advertised = (
+            ",".join(f"{name}://{pair[side]}" for name, pair in self.listeners.items()) for side in (0, 1)
+        )
+        settings = {**SMALL, **PROMPT_RETENTION, "listeners": own, "advertised.listeners": advertised}
+        settings |= {"group.initial.rebalance.delay.ms": 0, "log.cleaner.backoff.ms": 200}
+        protocols = ",".join(f"{name}:PLAINTEXT" for name in [*self.listeners, "CONTROLLER"])
+        settings["listener.security.protocol.map"] = protocols
+        if self.kafka:
+            self.process = self.kafka.start_node(settings | self._kafka_settings(own))
+        else:
+            self.process = self.system.broker(settings, self.data).process
+
+    def _kafka_settings(self, listeners):
+        self.controller = getattr(self, "controller", f"127.0.0.1:{free_port()}")
+        replicated = ["offsets.topic", "transaction.state.log", "share.coordinator.state.topic"]
+        return {
+            "node.id": 1,
+            "process.roles": "broker,controller",
+            "listeners": f"{listeners},CONTROLLER://{self.controller}",
+            "controller.listener.names": "CONTROLLER",
+            "controller.quorum.voters": f"1@{self.controller}",
+            "log.dirs": self.data,
+            "log.initial.task.delay.ms": 0,
+            "share.coordinator.state.topic.num.partitions": 1,
+            **{f"{topic}.replication.factor": 1 for topic in replicated},
+            **{f"{topic}.min.isr": 1 for topic in replicated[1:]},
+        }
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def stored_stamps(self, prefix):
+        """How often the log of a run with one partition has each producer's sequence number."""
+        (topic,) = [name for name in names(self.system, self.address, "topic") if name.startswith(prefix)]
+        reader = Consumer({"bootstrap.servers": self.address, "group.id": "-", "enable.auto.commit": False})
+        with contextlib.closing(reader):
+            _, end = reader.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)
+            reader.assign([TopicPartition(topic, 0, 0)])
+            return Counter(record.value()[12:24] for record in reader.consume(end, timeout=60))
+
+
+@pytest.fixture
+def node(system):
+    made = Node(system)
+    write(system, "value", "." * 90 + DIGITS.decode())
+    with made.proxies:
+        yield made
+
+
+@pytest.mark.seconds(20)
+def test_records_behind_a_quota_are_unread(system, node):
+    node.start()
+    dmq(system, f"quota set --client tenant consumer_byte_rate=1000 -b {node.address}")
+    result = bench(system, *load(2, node.address, "-X", "client.id=tenant")).result
+    assert verdict(result) == CLEAN
+    assert result["check"]["unread"] == result["written"]["records"] - result["read"]["records"] > 0
+    assert any("a quota holds the consumers back" in note for note in result["notes"])
+
+
+@pytest.mark.seconds(15)
+@pytest.mark.parametrize("cleaning", [RETENTION, COMPACTION], ids=["retention", "compaction"])
+def test_records_that_are_deleted_before_they_are_read_are_not_lost(system, node, cleaning):
+    node.start()
+    result = bench(system, *load(4, node.address, *cleaning)).result
+    assert verdict(result) == CLEAN
+    assert result["check"]["deleted"] == result["written"]["records"] - result["read"]["records"] > 0
+
+
+@pytest.mark.seconds(10)
+def test_jobs_that_come_again_after_a_crash_are_not_repeated(system, node):
+    """The proxy keeps the acknowledgements of the first seconds from the broker, as a crash can."""
+    share_acknowledge, share_fetch, deliveries = 79, 78, []
+
+    def answer(request, ask):
+        if api_key(request) in (share_acknowledge, share_fetch) and len(deliveries) == 1:
+            deliveries.append("cut")
+            node.kill()
+            node.start()
+        response = ask(request)
+        if api_key(request) == share_fetch and DIGITS in response:
+            deliveries.append(response)
+        return response
+
+    address = node.behind_proxy(answer)
+    node.start()
+    result = bench(system, *load(3, address, *SHAPES["queue"], "--set", "payloadFile=value")).result
+    assert verdict(result) == CLEAN
+    assert any("delivered again" in note for note in result["notes"])
+
+
+@pytest.mark.seconds(8)
+@pytest.mark.parametrize("shape", ["group", "transactions"])
+def test_records_that_the_log_loses_after_they_were_read_are_lost(system, node, shape):
+    node.start()
+    run = Run(system, *load(4, node.address, "--set", "partitionsPerTopic=1", "--keep-topics", "--prefix", "cut", *SHAPES[shape]))
+    eventually(lambda: is_writing(system, node.address))
+    node.process.terminate()
+    node.process.wait()
+    (segment,) = node.data.glob("cut-*/*0.log")
+    content = segment.read_bytes()
+    segment.write_bytes(content[: 12 + struct.unpack_from(">i", content, 8)[0]])
+    node.start()
+    result = run.wait(1).result
+    assert result["check"]["lost"] > 0
+    if shape == "group":
+        assert result["check"]["lost"] == result["written"]["records"] - len(node.stored_stamps("cut"))
+
+
+@pytest.mark.release
+@pytest.mark.seconds(85)
+def test_records_that_a_fetch_has_skipped_fail_the_run_but_are_not_lost(system, node):
+    responses = []
+
+    def answer(request, ask):
+        response = ask(request)
+        if api_key(request) != FETCH or DIGITS not in response:
+            return response
+        responses.append(response)
+        if len(responses) != 2:
+            return response
+        # The first batch gets the offset 0, which its checksum does not cover, so the consumer passes it.
+        batch_header, record_header = 61, 8
+        start = response.index(DIGITS) - 90 - record_header - batch_header
+        return response[:start] + bytes(8) + response[start + 8 :]
+
+    address = node.behind_proxy(answer)
+    node.start()
+    result = bench(system, *load(6, address, *PLAIN_PRODUCER, *LATE), status=1).result
+    assert result["check"]["lost"] == 0 < result["check"]["unread"]
+    assert "but not lost" in result["firstError"]
+
+
+@pytest.mark.seconds(12)
+def test_machines_agree_on_what_was_deleted(system, node):
+    node.start()
+    options = [*RETENTION, "--machines", 2, "--set", "consumerPerSubscription=2"]
+    runs = [Run(system, *load(4, node.address, *options), "-o", f"{number}.json") for number in range(2)]
+    first, second = (run.wait().result for run in runs)
+    assert first["check"] == second["check"] and verdict(first) == CLEAN
+    assert first["check"]["deleted"] == first["written"]["records"] - first["read"]["records"] > 0
+
+
+@pytest.mark.release
+@pytest.mark.seconds(60)
+@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("product", ["dmq", pytest.param("kafka", marks=pytest.mark.kafka)])
+def test_no_verdict_is_false_under_kills_quotas_and_retention(system, node, request, product, seed):
+    """Five sound runs, one that loses a batch and one that repeats one share a node, which is killed."""
+    if product == "kafka":
+        if not request.config.option.kafka:
+            pytest.skip("name a release of Kafka with --kafka")
+        node.kafka = KafkaInstallation(system, request.config.option.kafka.absolute())
+    chance = random.Random(seed)
+    cheaters = {cheat: Cheater(cheat, victim=3) for cheat in (Cheat.DROP, Cheat.REPEAT)}
+    addresses = {cheat: node.behind_proxy(cheater.answer) for cheat, cheater in cheaters.items()}
+    node.start()
+    for client, rate in (("tight", 1000), ("loose", 20_000)):
+        dmq(system, f"quota set --client {client} consumer_byte_rate={rate} -b {node.address}")
+    tight, loose = (["-X", f"client.id={client}"] for client in ("tight", "loose"))
+    troubles = [[], tight, RETENTION, RETENTION + loose, COMPACTION]
+    chance.shuffle(troubles)
+
+    def start(name, address, *options):
+        own = ["--prefix", name.replace(" ", "-"), "--keep-topics", "-o", system.new_path("result.json")]
+        return Run(system, *load(25 if node.kafka else 12, address, *own, *options))
+
+    sound = {
+        name: start(name, node.address, *shape, *trouble, "--set", f"consumerPerSubscription={seed % 3 + 1}")
+        for (name, shape), trouble in zip(SHAPES.items(), troubles, strict=True)
+    }
+    cheated = {
+        cheat: start(cheat.value, address, *PLAIN_PRODUCER, *SHAPES[chance.choice(["group", "queue"])])
+        for cheat, address in addresses.items()
+    }
+    eventually(lambda: all(cheater.request for cheater in cheaters.values()))
+    for _ in range(chance.randint(1, 2)):
+        time.sleep(chance.uniform(2, 5))
+        node.kill()
+        node.start()
+
+    for name, run in sound.items():
+        outcome = run.wait(None)
+        print(name, outcome.status, outcome.result["check"], outcome.result["notes"])
+        assert verdict(outcome.result) == CLEAN and outcome.result["check"]["lost"] == 0, name
+        assert outcome.status == 0, outcome.result["firstError"]
+    for cheat, run in cheated.items():
+        result, stored = run.wait(1).result, node.stored_stamps(cheat.value)
+        # Without idempotence, a kill can repeat a batch too.
+        truth = {"lost": result["written"]["records"] - len(stored), "repeated": stored.total() - len(stored)}
+        print(cheat.value, result["check"], truth)
+        assert verdict(result) == CLEAN | truth
+        assert truth[cheat.value] >= cheaters[cheat].request.count(DIGITS) > 0
