@@ -290,6 +290,28 @@ def test_remote_segments_are_dumped_and_their_damage_is_found(system, mock_store
     assert "no manifest" in report and "not verified: segments/other" in report
 
 
+@pytest.mark.seconds(5)
+@pytest.mark.parametrize("request_count", [1, 2], ids=["at the index", "at the records"])
+def test_a_remote_segment_that_is_deleted_during_a_dump_is_skipped(
+    system, mock_store, lost_records, request_count
+):
+    stored = dict(mock_store.objects)
+    for prefix, status in ("main/segments/", 2), (("main/segments/", "main/manifests/"), 0):
+        requests = []
+
+        def delete(request, prefix=prefix, requests=requests):
+            requests += [request] if "/segments/" in request.path else []
+            if len(requests) == request_count:
+                for key in [key for key in mock_store.objects if key.startswith(prefix)]:
+                    del mock_store.objects[key]
+
+        mock_store.objects.update(stored)
+        mock_store.intercept = delete
+        output = run(system, URL, "--verify", "--json", status=status, program="dmq-dump-log")
+        assert ('"skipped":0' in output) == (status == 2)
+        assert f'"records":{len(lost_records)}' not in output
+
+
 @pytest.mark.release
 def test_the_first_commands_of_the_manual_work(system, monkeypatch):
     page = (ROOT / "docs/reference/tiered-storage.md").read_text()

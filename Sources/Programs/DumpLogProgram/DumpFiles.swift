@@ -56,6 +56,8 @@ enum DumpFileKind: Equatable {
 
 /// The files of one segment: those that were asked for, and what is beside them.
 struct SegmentFiles {
+    static let kinds = LogFileKind.allCases.filter { $0 != .producerSnapshot }
+
     let directory: String
     let baseOffset: Offset
     let suffix: LogFileSuffix?
@@ -137,12 +139,17 @@ struct DumpFiles {
             return
         }
         let directory = LogLayout.parent(of: path)
-        let names = try fileSystem.contents(ofDirectory: directory).map(\.name)
-        var segment = Self.segments(directory, names).first {
-            $0.baseOffset == parsed.baseOffset && $0.suffix == parsed.suffix
-        }
+        var segment = try Self.segment(parsed.baseOffset, suffix: parsed.suffix, in: directory, fileSystem)
         segment?.asked = [parsed.kind]
-        if let segment { items.append(.segment(segment)) }
+        if let segment { items.append(.segment(segment)) } else { output.skip(path) }
+    }
+
+    /// Lists a directory, and finds one of its segments.
+    static func segment(
+        _ baseOffset: Offset, suffix: LogFileSuffix? = nil, in directory: String, _ fileSystem: any FileSystem
+    ) throws(IOError) -> SegmentFiles? {
+        let names = try fileSystem.contents(ofDirectory: directory).map(\.name)
+        return segments(directory, names).first { $0.baseOffset == baseOffset && $0.suffix == suffix }
     }
 
     private mutating func add(directory: String, depth: Int) throws(IOError) {
@@ -167,7 +174,7 @@ struct DumpFiles {
             do throws(IOError) {
                 try add(directory: path, depth: depth + 1)
             } catch {
-                output.unreadable("\(error)")
+                if error.errno == .noSuchFile { output.skip(path) } else { output.unreadable("\(error)") }
             }
         }
     }

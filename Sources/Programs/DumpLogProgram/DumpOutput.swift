@@ -17,6 +17,10 @@ final class DumpOutput {
     private(set) var damagedByteCount: Int64 = 0
     /// Files or directories that could not be read.
     private(set) var unreadableCount = 0
+    /// Files or directories that were deleted or replaced after they had been found.
+    private(set) var skippedCount = 0
+    /// Is asked at each damaged place. True: a broker has taken the file away, so nothing is reported.
+    var isObsolete: () -> Bool = { false }
     private let sink: Sink
     private let errorSink: (String) -> Void
     private var waiting = ""
@@ -59,6 +63,7 @@ final class DumpOutput {
 
     /// Writes a damaged range of a file.
     func damage(_ path: String, position: Int64, byteCount: Int64, _ reason: String) throws(IOError) {
+        if isObsolete() { return }
         damageCount += 1
         damagedByteCount += byteCount
         try write(
@@ -86,6 +91,13 @@ final class DumpOutput {
     func unreadable(_ reason: String) {
         unreadableCount += 1
         errorSink("dmq-dump-log: \(reason)\n")
+    }
+
+    /// Counts a path that was deleted or replaced meanwhile, and names it on the standard error unless only
+    /// problems are shown.
+    func skip(_ path: String) {
+        skippedCount += 1
+        if showsInformation { errorSink("dmq-dump-log: skipped \(path), which has changed or is gone\n") }
     }
 
     /// 0 no damage, 1 damage, 2 unreadable paths.

@@ -10,6 +10,7 @@ struct DumpRun {
     private let options: DumpOptions
     private let fileSystem: any FileSystem
     private let output: DumpOutput
+    private let patience = SegmentWatch.Patience()
 
     init(_ options: DumpOptions, _ fileSystem: any FileSystem, _ output: DumpOutput) {
         self.options = options
@@ -30,13 +31,28 @@ struct DumpRun {
             } catch {
                 switch error {
                 case .output(let cause): throw cause
-                case .input(let cause): output.unreadable("\(cause)")
+                case .input(let cause):
+                    if let path = vanishedPath(of: item, cause) {
+                        output.skip(path)
+                    } else {
+                        output.unreadable("\(cause)")
+                    }
                 }
             }
         }
         progress.end()
         if options.verifies { try summarise(counts, itemCount: items.count) }
         try output.flush()
+    }
+
+    /// The path of an item that could not be read because it was deleted after it had been found.
+    private func vanishedPath(of item: DumpItem, _ cause: IOError) -> String? {
+        switch item {
+        case .file(let path, _): cause.errno == .noSuchFile ? path : nil
+        case .remote(let dump): dump.isDeleted ? dump.path : nil
+        // `look` has asked the segment's watch.
+        case .segment: nil
+        }
     }
 
     private func findItems(at path: String) -> [DumpItem] {
@@ -53,17 +69,7 @@ struct DumpRun {
         into item: DumpItem, _ progress: inout DumpProgress, _ counts: VerifiedCounts
     ) throws(DumpFailure) {
         switch item {
-        case .segment(let segment):
-            if options.verifies {
-                try SegmentCheck(segment, fileSystem, output, counts).run(&progress)
-                if options.printsRecords, segment.asked.contains(.log) {
-                    var silent = DumpProgress(isWanted: false, total: 0)
-                    let dump = LogDump(options, fileSystem, output, reportsDamage: false)
-                    try dump.show(segment.path(.log), segment, &silent)
-                }
-            } else {
-                try show(segment, &progress)
-            }
+        case .segment(let listed): try look(into: listed, &progress, counts)
         case .file(let path, .metadataSnapshot):
             let extent = LogExtent(baseOffset: .zero, isLast: true)
             if options.verifies {
@@ -82,6 +88,49 @@ struct DumpRun {
             counts.fileCount += 1
             try StateFileDump(path, kind, fileSystem, output, isSilent: options.verifies).show()
         }
+    }
+
+    private func look(
+        into listed: SegmentFiles, _ progress: inout DumpProgress, _ counts: VerifiedCounts
+    ) throws(DumpFailure) {
+        let watch = SegmentWatch(listed, fileSystem, patience)
+        var isObsolete = false
+        output.isObsolete = {
+            isObsolete = isObsolete || watch.isObsolete
+            return isObsolete
+        }
+        defer { output.isObsolete = { false } }
+        var remaining = listed.asked
+        do throws(DumpFailure) {
+            let segment = try DumpFailure.reading(watch.begin)
+            remaining = segment.asked
+            if !remaining.isEmpty {
+                try options.verifies ? verify(segment, &progress, counts) : show(segment, &progress)
+            } else if segment.present.contains(.log), listed.suffix == nil,
+                listed.asked != [.transactionIndex]
+            {
+                // A broker does not remove an index and keep its log.
+                throw .input(IOError(.open, listed.path(listed.asked[0]), .noSuchFile))
+            }
+        } catch {
+            guard case .input(let cause) = error else { throw error }
+            // The files that a broker has renamed disappear in any order.
+            if listed.suffix != nil, cause.errno == .noSuchFile { isObsolete = true }
+            if !output.isObsolete() { throw error }
+        }
+        for kind in listed.asked where isObsolete || !remaining.contains(kind) {
+            output.skip(listed.path(kind))
+        }
+    }
+
+    private func verify(
+        _ segment: SegmentFiles, _ progress: inout DumpProgress, _ counts: VerifiedCounts
+    ) throws(DumpFailure) {
+        try SegmentCheck(segment, fileSystem, output, counts).run(&progress)
+        guard options.printsRecords, segment.asked.contains(.log) else { return }
+        var silent = DumpProgress(isWanted: false, total: 0)
+        try LogDump(options, fileSystem, output, reportsDamage: false).show(
+            segment.path(.log), segment, &silent)
     }
 
     private func show(_ segment: SegmentFiles, _ progress: inout DumpProgress) throws(DumpFailure) {
@@ -133,6 +182,7 @@ struct DumpRun {
                     DumpField("damagedPlaces", output.damageCount),
                     DumpField("damagedByteCount", output.damagedByteCount),
                     DumpField("unreadable", output.unreadableCount),
+                    DumpField("skipped", output.skippedCount),
                     DumpField("clean", output.exitStatus == 0),
                 ] + (counts.journalCount > 0 ? journals : [])))
     }

@@ -36,6 +36,15 @@ struct RemoteDump {
         return found
     }
 
+    var path: String { "\(store.url)/\(keys.key(of: segment))" }
+
+    /// Whether the partition's manifest no longer has the segment, as after retention.
+    var isDeleted: Bool {
+        do { return try BucketReader(store).manifest(of: keys)?.contains(segment) != true } catch {
+            return false
+        }
+    }
+
     func reaches(_ start: DumpOptions.Start) -> Bool {
         switch start {
         case .beginning: true
@@ -49,12 +58,13 @@ struct RemoteDump {
         _ progress: inout DumpProgress
     ) throws(DumpFailure) {
         let key = keys.key(of: segment)
-        let path = "\(store.url)/\(key)"
         var position: Int64 = 0
         do throws(ObjectStoreError) {
             position = try self.position(of: options.start)
         } catch {
-            guard error.kind == .damaged else { return output.unreadable("\(error)") }
+            guard error.kind == .damaged else {
+                return isDeleted ? output.skip(path) : output.unreadable("\(error)")
+            }
             try DumpFailure.writing { () throws(IOError) in
                 try output.damage(
                     path, position: segment.byteCount, byteCount: segment.indexByteCount, "\(error)")

@@ -30,6 +30,8 @@ struct SegmentCheck {
         let check = BatchFileCheck(
             segment.path(.log), segment.extent, nextBaseOffset: segment.nextBaseOffset, fileSystem, output,
             counts)
+        // The indexes are opened before the log, so that they have no entries for what is appended meanwhile.
+        let offsets = try open(.offsetIndex) { (path) throws(IOError) in try OffsetEntries(path, fileSystem) }
         var times = try open(.timeIndex) { (path) throws(IOError) in
             TimeIndexCheck(try TimeEntries(path, fileSystem), segment, output)
         }
@@ -43,7 +45,6 @@ struct SegmentCheck {
         }
         try times?.finish(logIsWhole: check.damaged.isEmpty)
         try transactions.finish(logIsWhole: check.damaged.isEmpty)
-        let offsets = try open(.offsetIndex) { (path) throws(IOError) in try OffsetEntries(path, fileSystem) }
         if let offsets { try OffsetIndexCheck(offsets, segment, output).run(reader, check.damaged) }
         for file in [offsets?.file, times?.entries.file, transactions.entries?.file] {
             guard let file else { continue }
