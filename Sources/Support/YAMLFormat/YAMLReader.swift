@@ -10,6 +10,8 @@ public struct YAMLReader {
     /// For all values with their aliases expanded, each counted as its bytes plus `nodeWeight`.
     public static let maximumWeight = 64 << 20
     private static let nodeWeight = 16
+    /// libyaml compares each `%TAG` directive with all earlier ones, and copies it into each of its tags.
+    private static let maximumDirectiveByteCount = 1024
 
     /// A list or a mapping that has not ended yet.
     private struct Collection {
@@ -32,6 +34,7 @@ public struct YAMLReader {
     public static func documents(in bytes: [UInt8], limit: Int = .max) throws(YAMLError) -> [YAMLNode] {
         let text = TextEncoding.utf8(bytes)
         if text.isEmpty { return [] }
+        try checkDirectives(in: text)
         // The parser keeps a pointer to itself, so it must not move.
         let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
         defer { parser.deallocate() }
@@ -53,6 +56,41 @@ public struct YAMLReader {
         }
     }
 
+    private static func checkDirectives(in text: [UInt8]) throws(YAMLError) {
+        var byteCount = 0
+        // The last bytes of all that libyaml takes for a line end: LF, CR, NEL, LS and PS.
+        let lineEnds: [UInt8] = [0x0A, 0x0D, 0x85, 0xA8, 0xA9]
+        for start in text.indices where text[start] == UInt8(ascii: "%") {
+            guard start == 0 || lineEnds.contains(text[start - 1]), text[start...].starts(with: "%TAG".utf8)
+            else { continue }
+            byteCount += text[start...].prefix { $0 != 0x0A && $0 != 0x0D }.count
+            if byteCount <= maximumDirectiveByteCount { continue }
+            throw YAMLError(
+                line: text[..<start].count { $0 == 0x0A } + 1,
+                problem: "the %TAG directives take more than \(maximumDirectiveByteCount) bytes")
+        }
+    }
+
+    /// Finds a space that YAML takes for a letter, as in text from a web page: in the indentation, after the
+    /// dash of a list, or around the colon of a key. It explains why a text could not be read.
+    public static func misleadingSpace(in bytes: [UInt8], upToLine last: Int = .max) -> YAMLError? {
+        let lines = TextEncoding.utf8(bytes).split(separator: 0x0A, omittingEmptySubsequences: false)
+        for (index, line) in lines.prefix(last).enumerated() where line.contains(where: { $0 >= 0x80 }) {
+            let rest = String(decoding: line, as: UTF8.self).unicodeScalars.drop { $0 == " " || $0 == "-" }
+            if rest.first == "#" { continue }
+            let afterKey = rest.drop { $0 != ":" }.dropFirst().prefix {
+                $0.isSpace || "|>-+".unicodeScalars.contains($0)
+            }
+            guard let space = (Array(rest.prefix(1)) + afterKey).first(where: { $0.isSpace && !$0.isASCII })
+            else { continue }
+            let code = "U+" + Hexadecimal.padded(UInt16(space.value), uppercase: true)
+            let name = space == "\u{A0}" || space == "\u{202F}" ? "a non-breaking space" : "a special space"
+            return YAMLError(
+                line: index + 1, problem: "\(name) (\(code)) stands where YAML needs an ordinary one")
+        }
+        return nil
+    }
+
     private static func error(of parser: yaml_parser_t, _ text: [UInt8]) -> YAMLError {
         var problem = parser.problem.map { String(cString: $0) } ?? "this is not YAML"
         let lineEnd = UInt8(ascii: "\n")
@@ -61,10 +99,13 @@ public struct YAMLReader {
             return YAMLError(line: line, problem: problem + "; save the file as text in UTF-8")
         }
         let index = parser.problem_mark.line
+        if let cause = misleadingSpace(in: text, upToLine: index + 1) { return cause }
         let lines = text.split(separator: lineEnd, maxSplits: index + 1, omittingEmptySubsequences: false)
         let indentation = lines.dropFirst(index).first?.prefix { $0 <= UInt8(ascii: " ") }
         if indentation?.contains(UInt8(ascii: "\t")) == true {
             problem += "; indent with spaces, not with tabs"
+        } else if lines.dropFirst(index).first?.starts(with: "```".utf8) == true {
+            problem += "; remove the lines with ``` around the text"
         } else if let context = parser.context, parser.context_mark.line != index {
             problem += " (\(String(cString: context)) that begins in line \(parser.context_mark.line + 1))"
         } else if let context = parser.context, String(cString: context).hasSuffix("an alias") {
