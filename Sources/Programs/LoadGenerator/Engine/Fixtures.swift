@@ -25,6 +25,7 @@ final class Fixtures: Sendable {
             try Task.checkCancellation()
             try await create((first..<min(first + perRequest, workload.topicCount)).map(run.topic), workload)
         }
+        for name in topics.names { try await topics.grow(name, to: workload.partitionCount) }
         try await concurrently(topics.names, limit: Self.concurrentCount) { [topics] in
             try await topics.awaitLeaders(of: $0)
         }
@@ -61,6 +62,7 @@ final class Fixtures: Sendable {
             do {
                 let made = try await admin.createTopics([workload.newTopic(name)])[name]
                 if case .failure(let error)? = made, error.code != .topicAlreadyExists { throw error }
+                if case .success? = made { try await topics.grow(name, to: workload.partitionCount) }
             } catch ClientError.link(.unsupportedAPI) {
                 // A broker without admin calls may make topics on demand, with partitions as it likes.
             }
@@ -89,6 +91,7 @@ final class Fixtures: Sendable {
 extension Workload {
     fileprivate func newTopic(_ name: String) -> NewTopic {
         NewTopic(
-            name, partitions: Int32(partitionCount), replicationFactor: replicaCount, settings: topicSettings)
+            name, partitions: Int32(OwnTopics.firstPartitionCount(of: partitionCount)),
+            replicationFactor: replicaCount, settings: topicSettings)
     }
 }

@@ -1,5 +1,5 @@
 import Base
-import DMQClient
+@_spi(Commands) import DMQClient
 internal import KafkaProtocol
 import RecordFormat
 
@@ -34,6 +34,46 @@ final class OwnTopics: Sendable {
         let request = Task { [admin] in try await admin.createTopics(new) }
         lastCreation.withLock { $0 = request }
         return try await request.value
+    }
+
+    /// How many of a topic's partitions are created with it. `grow` adds the others.
+    static func firstPartitionCount(of count: Int) -> Int { (count - 1) % partitionsPerRequest + 1 }
+
+    /// Adds the partitions that did not fit into the request that created a topic.
+    func grow(_ name: String, to count: Int) async throws {
+        guard count > Self.partitionsPerRequest else { return }
+        let step = Self.partitionsPerRequest
+        for target in stride(from: Self.firstPartitionCount(of: count) + step, through: count, by: step) {
+            try Task.checkCancellation()
+            if case .failure(let error)? = try await admin.createPartitions([name: Int32(target)])[name] {
+                // A request that is repeated after a lost answer finds its partitions there.
+                let found = try? await admin.describeTopics([name])[name]?.get()
+                if found?.partitions.count ?? 0 < target { throw error }
+            }
+            // One step at a time, so that the brokers do not have to create all logs within one time-out.
+            try await awaitPartitions(target - step..<target, of: name)
+        }
+    }
+
+    /// Returns when the leaders of new partitions answer for them. These are spread over all brokers, so no
+    /// client is told an earlier number of partitions afterwards.
+    private func awaitPartitions(_ numbers: Range<Int>, of name: String) async throws {
+        let partitions = numbers.map { TopicPartition(topic: name, partition: Int32($0)) }
+        let pauseMilliseconds: Int64 = 100
+        var attemptCount = client.configuration.apiMilliseconds / pauseMilliseconds
+        while true {
+            // A client remembers the number of partitions that it was told first.
+            let probe = try Client(client.configuration)
+            var failure: ClientError?
+            do throws(ClientError) { _ = try await probe.offsets(partitions, .latest) } catch {
+                failure = error
+            }
+            await probe.close()
+            guard let failure else { return }
+            guard case .unknownPartition = failure, attemptCount > 0 else { throw failure }
+            attemptCount -= 1
+            try await client.pause(milliseconds: pauseMilliseconds)
+        }
     }
 
     /// Waits for a topic and its leaders. While Kafka still creates a log, it may refuse a producer's first
