@@ -145,7 +145,8 @@ package enum WorkloadCommand: String {
         if dropsRamp { workload.ramp = [] }
         let (access, properties, profile) = try ClusterAccess.resolve(command, driver: driver.properties)
         var setup = LoadSetup(workload: workload, settings: ClientSettings(access: access))
-        setup.warnings = try setup.settings.set(
+        setup.warnings = workload.warnings
+        setup.warnings += try setup.settings.set(
             workload.clientProperties + properties, readsQueue: workload.reading == .queue)
         setup.unnamedProfile = profile
         if dropsRamp {
@@ -192,7 +193,8 @@ package enum WorkloadCommand: String {
         workload.warmUpNanoseconds =
             command.durationIfGiven("warm-up")?.nanoseconds ?? workload.warmUpNanoseconds
         workload.replicaCount = command.integerIfGiven("replicas").map { Int16($0) } ?? driver.replicaCount
-        workload.topicPrefix = command.text("prefix")
+        workload.topicPrefix = (command.has("prefix") ? nil : driver.topicPrefix) ?? command.text("prefix")
+        driver.complete(&workload)
         let settings = try command.texts("topic-config").map {
             try GivenValue(pair: $0, option: "--topic-config")
         }

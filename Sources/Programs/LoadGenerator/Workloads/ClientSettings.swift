@@ -16,8 +16,10 @@ struct ClientSettings: Sendable {
     private(set) var hasIsolation = false
     private var commitsAutomatically = true
     private var commitMilliseconds: Int64 = 5_000
+    private var commitLingerMilliseconds: Int64 = 0
 
-    /// With `enable.auto.commit=false`, OpenMessaging's consumers commit after every poll, without waiting.
+    /// With `enable.auto.commit=false` or an interval of 0, OpenMessaging's consumers commit after every
+    /// poll, without waiting.
     private static let ownCommitMilliseconds: Int64 = 100
     static let codecs: [(word: String, value: CompressionCodec)] = CompressionCodec.allCases.map {
         ("\($0)", $0)
@@ -38,8 +40,8 @@ struct ClientSettings: Sendable {
         switch given.name {
         case "request.timeout.ms": access.requestMilliseconds = try given.milliseconds(from: 1)
         case "default.api.timeout.ms": access.apiMilliseconds = try given.milliseconds(from: 1)
-        case "metadata.max.age.ms": access.metadataAgeMilliseconds = try given.milliseconds(from: 1)
-        case "retry.backoff.ms": access.backoffMilliseconds = try given.milliseconds(from: 1)
+        case "metadata.max.age.ms": access.metadataAgeMilliseconds = max(1, try given.milliseconds(from: 0))
+        case "retry.backoff.ms": access.backoffMilliseconds = max(1, try given.milliseconds(from: 0))
         // These have an effect only with another value than the one that the generator always has.
         case "retries": return try given.integer(0...Int(Int32.max)) == Int32.max
         case "auto.offset.reset": return given.word == "earliest"
@@ -77,9 +79,11 @@ struct ClientSettings: Sendable {
         let sizes = 1...Int(Int32.max)
         switch given.name {
         case "fetch.min.bytes": group.fetching.minimumByteCount = try given.integer(0...sizes.upperBound)
-        case "fetch.max.bytes": group.fetching.maximumByteCount = try given.integer(sizes)
-        case "max.partition.fetch.bytes": group.fetching.partitionByteCount = try given.integer(sizes)
-        case "fetch.max.wait.ms": group.fetching.waitMilliseconds = try given.milliseconds(from: 1)
+        case "fetch.max.bytes":
+            group.fetching.maximumByteCount = max(1, try given.integer(0...sizes.upperBound))
+        case "max.partition.fetch.bytes":
+            group.fetching.partitionByteCount = max(1, try given.integer(0...sizes.upperBound))
+        case "fetch.max.wait.ms": group.fetching.waitMilliseconds = max(1, try given.milliseconds(from: 0))
         case "check.crcs": group.fetching.checksChecksums = try given.flag()
         case "isolation.level":
             group.fetching.isolation = try given.choice([
@@ -92,10 +96,17 @@ struct ClientSettings: Sendable {
         case "heartbeat.interval.ms": group.heartbeatMilliseconds = try given.milliseconds(from: 1)
         case "max.poll.records": pollRecordCount = try given.integer(sizes)
         case "enable.auto.commit": commitsAutomatically = try given.flag()
-        case "auto.commit.interval.ms": commitMilliseconds = try given.milliseconds(from: 1)
+        case "auto.commit.interval.ms":
+            let interval = try given.milliseconds(from: 0)
+            commitMilliseconds = interval == 0 ? Self.ownCommitMilliseconds : interval
+        // A property of Redpanda's driver: the least time between the commits that it makes itself.
+        case "offsetCommitLingerMs":
+            commitLingerMilliseconds = Int64(try given.integer(Int(Int32.min)...sizes.upperBound))
         default: return false
         }
-        group.commitMilliseconds = commitsAutomatically ? commitMilliseconds : Self.ownCommitMilliseconds
+        group.commitMilliseconds =
+            commitsAutomatically
+            ? commitMilliseconds : max(Self.ownCommitMilliseconds, commitLingerMilliseconds)
         return true
     }
 

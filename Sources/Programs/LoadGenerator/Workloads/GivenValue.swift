@@ -3,6 +3,8 @@ internal import TextFormats
 
 /// A named value from a file or the command line. Its errors say where it was written.
 struct GivenValue: Sendable {
+    private static let maximumShownByteCount = 4096
+
     let name: String
     let text: String
     /// Such as `load.yaml, line 3` or `--set`.
@@ -24,13 +26,29 @@ struct GivenValue: Sendable {
     var word: String { trimmingWhitespace(text) }
 
     func wrong(_ reason: String) -> LoadError {
-        .input("\(origin): \(name) is \(quotedText(SecretText.shown(text))), but \(reason)")
+        // The search for secrets in a whole file's text would take seconds.
+        let isLong = text.utf8.count > Self.maximumShownByteCount
+        let shown = isLong ? "a text of \(text.utf8.count) bytes" : quotedText(SecretText.shown(text))
+        return .input("\(origin): \(name) is \(shown), but \(reason)")
     }
 
     func unknown(among known: [String]) -> LoadError {
         let hint = nearestSpelling(to: name, among: known).map { "did you mean \($0)?" }
         let all = "the keys are \(known.joined(separator: ", "))"
         return .input("\(origin): unknown key \(quotedText(name)); \(hint ?? all)")
+    }
+
+    /// The warning for a key that is not used. OpenMessaging ignores keys that it does not know, and its
+    /// forks add their own.
+    /// - Parameter foreign: keys of forks, which may resemble the `known` ones.
+    /// - Throws: for what looks like a misspelling, because the run would measure something else.
+    func ignored(known: [String], foreign: [String]) throws(LoadError) -> String {
+        if foreign.contains(name) { return "\(origin): \(name) has no effect" }
+        if nearestSpelling(to: name, among: known) != nil { throw unknown(among: known) }
+        // A property that has lost its indentation becomes a key, and may have a password in it.
+        let isWord =
+            name.utf8.count <= 80 && name.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) }
+        return "\(origin): \(isWord ? name : "an unknown key") has no effect"
     }
 
     func integer(_ range: ClosedRange<Int>) throws(LoadError) -> Int {

@@ -34,6 +34,8 @@ struct Workload: Sendable {
     var payload = Payload.letters(byteCount: 1024)
     /// Properties of producers and consumers, such as the codec. Those from all other places replace them.
     var clientProperties: [GivenValue] = []
+    /// What its files say that has no effect, or another one than in OpenMessaging.
+    var warnings: [String] = []
     /// Whether the workload is meant to measure connections with TLS. It cannot switch TLS on.
     var expectsTLS = false
     /// Records a second over all producers; nil for as many as the cluster takes.

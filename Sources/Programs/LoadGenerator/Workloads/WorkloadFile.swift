@@ -13,13 +13,30 @@ struct WorkloadFile {
         case keyCount, subscriptionType, transactionDurationMs, clientConfig, expectsTLS, producerRateRamp
     }
 
+    private static let keys = Key.allCases.map(\.rawValue)
+    /// The keys that forks of OpenMessaging have added, and that have no effect here.
+    private static let foreignKeys = [
+        // Redpanda and AutoMQ.
+        "sampleRateMillis", "logIntervalMillis", "randomTopicNames", "partitionsPerTopicList",
+        "producersPerTopicList", "producerRateList", "existingTopicList", "existingProduceTopicList",
+        "existingConsumeTopicList", "subscriptionNames", "partitionWeights", "partitionStickyRecords",
+        "warmupProducerRate", "warmupProducerRateSeparationMinutes", "backlogProducerRate",
+        "drainProducerRate",
+        // DataStax.
+        "producerStartRate", "producerIncrementRate", "producerIncrementSeconds", "producerPermits",
+        "producerPauseBeforeDrain", "producerPauseDuringDrain", "acceptableBacklog", "ensureTopicsAreReady",
+        "messageRateReceivedForSubscription",
+    ]
+
     /// As the keys of OpenMessaging.
     private static let (keyCount, keyByteCount) = (10_000, 10)
     private static let maximumClientCount = 1_000_000
+    static let transactionMilliseconds = 1...50_000
 
     private let path: String
     private var values: [Key: GivenValue] = [:]
     private var clientProperties: [GivenValue] = []
+    private var warnings: [String] = []
 
     /// - Parameters:
     ///   - name: a built-in workload, or else the path of a file.
@@ -38,26 +55,25 @@ struct WorkloadFile {
 
     init(_ mapping: YAMLMapping, changes: [GivenValue] = []) throws(LoadError) {
         path = mapping.path
+        if let driver = mapping.entries.first(where: { $0.key == "driverClass" }) {
+            throw .input("\(mapping.origin(driver.line)): this is a driver file; give it with --driver")
+        }
         for entry in mapping.entries {
-            try set(mapping.given(entry), isNull: entry.value == nil)
+            guard let key = Key(rawValue: entry.key) else {
+                warnings.append(
+                    try mapping.key(of: entry).ignored(known: Self.keys, foreign: Self.foreignKeys))
+                continue
+            }
+            values[key] = entry.value == nil ? nil : try mapping.given(entry)
             if entry.key == Key.clientConfig.rawValue { clientProperties = try mapping.properties(entry) }
         }
         for change in changes {
-            try set(change, isNull: change.text.isEmpty)
+            guard let key = Key(rawValue: change.name) else { throw change.unknown(among: Self.keys) }
+            values[key] = change.text.isEmpty ? nil : change
             if change.name == Key.clientConfig.rawValue {
                 clientProperties = try change.properties { _ in change.origin }
             }
         }
-    }
-
-    private mutating func set(_ value: GivenValue, isNull: Bool) throws(LoadError) {
-        guard let key = Key(rawValue: value.name) else {
-            if value.name == "driverClass" {
-                throw .input("\(value.origin): this is a driver file; give it with --driver")
-            }
-            throw value.unknown(among: Key.allCases.map(\.rawValue))
-        }
-        values[key] = isNull ? nil : value
     }
 
     func workload() throws(LoadError) -> Workload {
@@ -71,7 +87,7 @@ struct WorkloadFile {
             try values[.subscriptionType]?.choice([("consumer", .group), ("share", .queue)]) ?? .group
         result.keys = try keys()
         result.payload = try payload()
-        result.clientProperties = clientProperties
+        (result.clientProperties, result.warnings) = (clientProperties, warnings)
         result.expectsTLS = try values[.expectsTLS]?.flag() ?? false
         if values[.producerRate]?.word != "unlimited" {
             result.rate = try integer(.producerRate, 0...1_000_000_000).flatMap { $0 == 0 ? nil : $0 }
@@ -81,7 +97,8 @@ struct WorkloadFile {
             guard result.rate != nil else { throw ramp.wrong("it needs a producerRate to begin with") }
             result.ramp = try ramp.ramp()
         }
-        result.transactionMilliseconds = try integer(.transactionDurationMs, 1...50_000).map { Int64($0) }
+        result.transactionMilliseconds = try integer(.transactionDurationMs, Self.transactionMilliseconds).map
+        { Int64($0) }
         result.backlogByteCount = Int((try values[.consumerBacklogSizeGB]?.number(0...1e6) ?? 0) * 0x1p30)
         result.drainRatio = try values[.backlogDrainRatio]?.number(0...1) ?? 1
         result.durationNanoseconds = try minutes(.testDurationMinutes) ?? result.durationNanoseconds
@@ -101,12 +118,17 @@ struct WorkloadFile {
     }
 
     private func keys() throws(LoadError) -> Workload.Keys? {
-        let choices: [(String, Bool?)] = [("NO_KEY", nil), ("KEY_ROUND_ROBIN", false), ("RANDOM_NANO", true)]
-        guard let isRandom = try values[.keyDistributor]?.choice(choices) ?? nil else {
+        let choices: [(String, (count: Int, isRandom: Bool)?)] = [
+            ("NO_KEY", nil), ("KEY_ROUND_ROBIN", (Self.keyCount, false)),
+            ("RANDOM_NANO", (Self.keyCount, true)),
+            // Of Solace's fork.
+            ("FIXED_KEY", (1, false)),
+        ]
+        guard let (usualCount, isRandom) = try values[.keyDistributor]?.choice(choices) ?? nil else {
             if let count = values[.keyCount] { throw count.wrong("keyDistributor is NO_KEY") }
             return nil
         }
-        let count = try integer(.keyCount, 1...1_000_000_000) ?? Self.keyCount
+        let count = try integer(.keyCount, 1...1_000_000_000) ?? usualCount
         return Workload.Keys(count: count, byteCount: Self.keyByteCount, isRandom: isRandom)
     }
 
