@@ -10,12 +10,17 @@ struct Chart {
         var isDashed = false
         /// Whether each point has a dot. Those of rates that do not last are hollow.
         var hasDots = false
+        /// Whether the area below it is shaded. Its first and last points must lie on the axis.
+        var isFilled = false
         var points: [(x: Double, y: Double, isHollow: Bool)]
     }
 
     enum Axis {
         /// From 0 on, with a unit.
         case linear(String)
+        /// Whole numbers from 0 on.
+        case count
+        case percent
         /// Nanoseconds in powers of ten.
         case latency
         /// The number of nines in a percentile.
@@ -33,6 +38,8 @@ struct Chart {
         }
     }
 
+    /// In nanoseconds. Shorter latencies are drawn as this one.
+    static let leastLatency = 1e3
     private static let (width, height) = (560.0, 300.0)
     private static let (left, right, top, bottom) = (76.0, 520.0, 12.0, 254.0)
 
@@ -80,28 +87,20 @@ struct Chart {
             return "<circle class=\"\(kind)\" cx=\"\(toX($0.x))\" cy=\"\(toY($0.y))\" r=\"3.5\"/>"
         }
         let kind = line.isDashed ? "dashed" : ""
-        return "<g class=\"run\(line.place)\"><polyline class=\"\(kind)\" points=\"\(corners)\"/>\(dots)</g>"
+        let area: Markup = line.isFilled && !corners.isEmpty ? "<polygon points=\"\(corners)\"/>" : ""
+        let outline: Markup = "<polyline class=\"\(kind)\" points=\"\(corners)\"/>"
+        return "<g class=\"run\(line.place)\">\(area)\(outline)\(dots)</g>"
     }
 
     private static func scale(_ axis: Axis, _ values: [Double]) -> Scale {
         let highest = values.max() ?? 0
         switch axis {
-        case .linear:
-            let rough = max(highest, 1e-3) / 5
-            let power = pow(10, log10(rough).rounded(.down))
-            let step = power * ([1.0, 2, 5].first { $0 * power >= rough } ?? 10)
-            let count = max(1, Int((highest / step).rounded(.up)))
-            let digits = max(0, -Int(log10(step).rounded(.down)))
-            let ticks = (0...count).map { number in
-                let value = Double(number) * step
-                return (
-                    value, digits > 0 ? DecimalText.format(value, fractionDigits: digits) : grouped(value)
-                )
-            }
-            return Scale(range: 0...Double(count) * step, ticks: ticks)
+        case .linear: return linearScale(upTo: highest)
+        case .count: return linearScale(upTo: max(highest, 5))
+        case .percent: return linearScale(upTo: min(highest, 100), suffix: " %")
         case .latency:
-            let lowest = Int(log10(max(values.min() ?? 1, 1e3)).rounded(.down))
-            let last = max(lowest + 1, Int(log10(max(highest, 1e3)).rounded(.up)))
+            let lowest = Int(log10(max(values.min() ?? 1, leastLatency)).rounded(.down))
+            let last = max(lowest + 1, Int(log10(max(highest, leastLatency)).rounded(.up)))
             let multiples: [Double] = last - lowest > 2 ? [1] : [1, 2, 5]
             let values = (lowest...last).flatMap { power in multiples.map { $0 * pow(10, Double(power)) } }
             let ticks = values.filter { $0 <= pow(10, Double(last)) }.map { ($0, label(nanoseconds: $0)) }
@@ -111,6 +110,20 @@ struct Chart {
             return Scale(
                 range: 0...Double(labels.count - 1), ticks: labels.enumerated().map { (Double($0), $1) })
         }
+    }
+
+    private static func linearScale(upTo highest: Double, suffix: String = "") -> Scale {
+        let rough = max(highest, 1e-3) / 5
+        let power = pow(10, log10(rough).rounded(.down))
+        let step = power * ([1.0, 2, 5].first { $0 * power >= rough } ?? 10)
+        let count = max(1, Int((highest / step).rounded(.up)))
+        let digits = max(0, -Int(log10(step).rounded(.down)))
+        let ticks = (0...count).map { number in
+            let value = Double(number) * step
+            let text = digits > 0 ? DecimalText.format(value, fractionDigits: digits) : grouped(value)
+            return (value, text + suffix)
+        }
+        return Scale(range: 0...Double(count) * step, ticks: ticks)
     }
 
     private static func label(nanoseconds value: Double) -> String {

@@ -3,22 +3,67 @@ import Glibc
 
 /// The charts of a report.
 struct ReportCharts {
+    /// A histogram has about so many bars, and at most `barsPerPower` in a power of ten.
+    private static let (barCount, barsPerPower) = (50, 20)
+
     let results: [LoadResult]
 
     var all: [Chart] {
-        [
+        let due = "From when a record was due until"
+        let (acknowledged, received) = ("\(due) it was acknowledged.", "\(due) a consumer had it.")
+        let charts = [
             overTime("Throughput in MB/s", .linear("MB/s"), "Solid: written. Dashed: read.") {
                 point, seconds in
                 Double(point.byteCount) / 1e6 / seconds
             },
+            backlog,
             overTime("p99 over time", .latency, "Solid: acknowledgement. Dashed: end to end.") { point, _ in
                 point.latency.isEmpty ? nil : Double(point.latency.histogram.percentile(99))
             },
-            percentiles(
-                "Acknowledgement", "From when a record was due until it was acknowledged.", \.written),
-            percentiles("End to end", "From when a record was due until a consumer had it.", \.read),
-            overRate,
+            percentiles("Acknowledgement", acknowledged, \.written),
+            percentiles("End to end", received, \.read),
+            histogram("Acknowledgement, histogram", acknowledged, \.written),
+            histogram("End to end, histogram", received, \.read),
         ]
+        // The curve is the answer of a search. Without one it has a single point for each result.
+        let place = results.contains { $0.limit != nil } ? 0 : 3
+        return Array(charts[..<place] + [overRate] + charts[place...])
+    }
+
+    private var backlog: Chart {
+        let lines = results.enumerated().map { place, result in
+            Chart.Line(place: place, points: result.backlogSeries.map { ($0.seconds, $0.recordCount, false) })
+        }
+        return Chart(
+            title: "Backlog in records", x: .linear("seconds"), y: .count,
+            caption: "Written and not yet read, over all subscriptions. A run without consumers has no line.",
+            lines: lines)
+    }
+
+    private func histogram(_ title: String, _ caption: String, _ flow: (Measurement) -> Flow?) -> Chart {
+        let latencies = results.map { flow($0.measurement)?.latency.buckets ?? [] }
+        let power = { (bucket: LatencyHistogram.Bucket) in
+            log10(max(Double(bucket.value), Chart.leastLatency))
+        }
+        // All results have the same bars, so that their heights can be compared.
+        let powers = latencies.joined().map(power)
+        let span = max(1, (powers.max() ?? 0) - (powers.min() ?? 0))
+        let perPower = min(Double(Self.barsPerPower), (Double(Self.barCount) / span).rounded(.up))
+        let lines = latencies.enumerated().map { place, buckets in
+            let total = buckets.reduce(0) { $0 + Double($1.count) }
+            let percents = Dictionary(
+                buckets.map { (Int(power($0) * perPower), Double($0.count) * 100 / total) },
+                uniquingKeysWith: +)
+            var line = Chart.Line(place: place, isFilled: true, points: [])
+            guard let first = percents.keys.min(), let last = percents.keys.max() else { return line }
+            for bar in first...last + 1 {
+                let edge = pow(10, Double(bar) / perPower)
+                line.points += [(edge, percents[bar - 1] ?? 0, false), (edge, percents[bar] ?? 0, false)]
+            }
+            return line
+        }
+        return Chart(
+            title: title, x: .latency, y: .percent, caption: "Share of the records. " + caption, lines: lines)
     }
 
     private func overTime(

@@ -96,12 +96,14 @@ func grouped(_ value: Int) -> String { DecimalText.grouped(Int64(value)) }
 func grouped(_ value: Double) -> String { DecimalText.grouped(Int64(min(value, 1e18).rounded())) }
 
 extension LoadResult {
+    static let interruptionNote = "the run was interrupted"
+
     var allNotes: [String] {
         let clocks = clockErrorNanoseconds.map {
             "the clocks of two machines may put an end-to-end latency off by "
                 + DurationText.format(nanoseconds: $0)
         }
-        return (isInterrupted ? ["the run was interrupted"] : []) + notes + (clocks.map { [$0] } ?? [])
+        return (isInterrupted ? [Self.interruptionNote] : []) + notes + (clocks.map { [$0] } ?? [])
     }
 }
 
