@@ -7,6 +7,8 @@ import RecordFormat
 final class OwnTopics: Sendable {
     /// Kafka's controller refuses requests that make more than 10,000 metadata records.
     static let partitionsPerRequest = 2_000
+    /// How long the brokers may take to create the logs of one such request. A busy one needs over a minute.
+    private static let stepMilliseconds: Int64 = 300_000
     static let concurrentCount = 32
     /// A cluster that does not answer in this time is not asked to remove anything.
     static let probeMilliseconds: Int64 = 10_000
@@ -60,10 +62,12 @@ final class OwnTopics: Sendable {
     private func awaitPartitions(_ numbers: Range<Int>, of name: String) async throws {
         let partitions = numbers.map { TopicPartition(topic: name, partition: Int32($0)) }
         let pauseMilliseconds: Int64 = 100
-        var attemptCount = client.configuration.apiMilliseconds / pauseMilliseconds
+        var configuration = client.configuration
+        configuration.apiMilliseconds = max(configuration.apiMilliseconds, Self.stepMilliseconds)
+        var attemptCount = configuration.apiMilliseconds / pauseMilliseconds
         while true {
             // A client remembers the number of partitions that it was told first.
-            let probe = try Client(client.configuration)
+            let probe = try Client(configuration)
             var failure: ClientError?
             do throws(ClientError) { _ = try await probe.offsets(partitions, .latest) } catch {
                 failure = error
