@@ -30,8 +30,11 @@ struct Verdict {
             doubts.append("the load generator was a limit, so the cluster may be faster than these figures")
         }
         if measurement.unsentShare > FoundLimit.toleratedShortfall, let rate = measurement.rate {
-            doubts.append(
-                "the figures are not those of \(grouped(rate)) records/s, which was the workload's rate")
+            let pace = measurement.ramp.isEmpty ? "\(grouped(rate)) records/s" : "the ramp"
+            doubts.append("the figures are not those of \(pace), which was the workload's rate")
+        }
+        if let check = result.check, case let count = check.unreadCount + check.deletedCount, count > 0 {
+            doubts.append("\(grouped(count)) records were never read, so they are neither checked nor timed")
         }
         notes = result.allNotes.filter { $0 != LoadResult.interruptionNote }
     }

@@ -97,8 +97,8 @@ struct WorkloadFile {
             guard result.rate != nil else { throw ramp.wrong("it needs a producerRate to begin with") }
             result.ramp = try ramp.ramp()
         }
-        result.transactionMilliseconds = try integer(.transactionDurationMs, Self.transactionMilliseconds).map
-        { Int64($0) }
+        let transaction = try integer(.transactionDurationMs, Self.transactionMilliseconds)
+        result.transactionMilliseconds = transaction.map { Int64($0) }
         result.backlogByteCount = Int((try values[.consumerBacklogSizeGB]?.number(0...1e6) ?? 0) * 0x1p30)
         result.drainRatio = try values[.backlogDrainRatio]?.number(0...1) ?? 1
         result.durationNanoseconds = try minutes(.testDurationMinutes) ?? result.durationNanoseconds
