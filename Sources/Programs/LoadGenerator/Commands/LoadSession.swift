@@ -67,9 +67,7 @@ enum LoadSession {
     }
 
     private static func deliver(_ result: LoadResult, printsJSON: Bool, output: String?) throws -> Int32 {
-        let saving = Result {
-            try output.map { try SmallFile.write($0, Array(result.json(isWhole: true).utf8)) }
-        }
+        let saving = Result { try output.map(result.save) }
         try StandardStream.output.write(printsJSON ? result.json(isWhole: false) : ResultText(result).text)
         _ = try saving.get()
         if let output, !printsJSON { warn("the result is in \(output)") }
@@ -91,4 +89,9 @@ enum LoadSession {
             throw LoadError.input("the result cannot be written to \(path): \(error.errno)")
         }
     }
+}
+
+extension LoadResult {
+    /// Writes a result file.
+    package func save(to path: String) throws { try SmallFile.write(path, Array(json(isWhole: true).utf8)) }
 }

@@ -15,6 +15,9 @@ package struct TrafficOptions: Sendable {
 
     private(set) var setup: LoadSetup
 
+    package var name: String { setup.workload.name }
+    package var partitionCount: Int { setup.workload.partitionCount }
+
     package var rate: Int? {
         get { setup.workload.rate }
         set { setup.workload.rate = newValue }
@@ -56,14 +59,25 @@ package struct TrafficOptions: Sendable {
     /// For benchmarks that start their own broker.
     /// - Parameter arguments: options of the command of this kind, without `--help`.
     package init(_ kind: TrafficKind, arguments: [String]) throws {
-        let parser = CommandLineParser(TrafficCommand.description(kind))
-        // With a file, the credentials of DMQ_CONFIG stay away from that broker.
-        guard
-            case .run(let command) = try parser.parse(arguments + ["--no-progress", "--config", "/dev/null"])
-        else {
+        try self.init(kind, Self.parse(arguments, TrafficCommand.description(kind)))
+    }
+
+    /// For benchmarks that run a workload on their own brokers.
+    /// - Parameter arguments: those of `dmq-bench run`, without `--help`.
+    package init(workload arguments: [String]) throws {
+        setup = try WorkloadCommand.run.setup(Self.parse(arguments, WorkloadCommand.run.description))
+        if setup.workload.findsRate {
+            throw LoadError.input("the workload has no rate; give it --rate or --pace unlimited")
+        }
+    }
+
+    private static func parse(_ arguments: [String], _ command: CommandDescription) throws -> ParsedCommand {
+        // With a file, the credentials of DMQ_CONFIG stay away from a benchmark's brokers.
+        let all = arguments + ["--no-progress", "--config", "/dev/null"]
+        guard case .run(let command) = try CommandLineParser(command).parse(all) else {
             invariantFailed("a benchmark asked for help")
         }
-        try self.init(kind, command)
+        return command
     }
 
     package func makeRun() throws -> LoadRun { try LoadRun(setup) }
