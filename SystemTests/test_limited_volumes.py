@@ -6,6 +6,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -59,6 +60,20 @@ def test_reads_return_what_was_written_and_both_are_limited(system, file_system)
         reading = volume.work(before)
     assert min(writing.written_bytes, reading.read_bytes) >= len(data)
     assert min(writing.seconds, reading.seconds) >= 0.6 - BURST_SECONDS
+
+
+def test_a_discard_erases_its_blocks_and_no_others(system):
+    # Far from what a new file system uses, and not on the borders of pages.
+    position, data = (100 << 30) + (64 << 20), random.Random(1).randbytes(1 << 20)
+    start, end = 512, len(data) - 1024
+    with limited_volume(system) as volume, open(f"/dev/{volume.device.name}", "r+b", 0) as device:
+        os.pwrite(device.fileno(), data, position)
+        os.fsync(device.fileno())
+        limits = ["--offset", str(position + start), "--length", str(end - start)]
+        subprocess.run(["fallocate", "--punch-hole", *limits, device.name], check=True)
+        os.posix_fadvise(device.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        found = os.pread(device.fileno(), len(data), position)
+    assert found == data[:start] + bytes(end - start) + data[end:]
 
 
 def test_requests_are_limited_and_overlap(system):

@@ -24,7 +24,7 @@ static const uint64_t burstNanoseconds = 100000000;
 typedef struct {
     uint64_t unique, position, due;
     uint32_t byteCount;
-    int isRead;
+    int isRead, isErasure;
 } transfer;
 
 typedef struct {
@@ -84,6 +84,25 @@ static void admit(device *self, uint64_t unique, uint64_t position, uint32_t byt
     self->queue[self->end++ % queueLimit] = next;
 }
 
+/// Zeroes blocks, and frees their memory. The kernel asks for this to discard blocks, and to write zeros,
+/// so a range of the size of a write takes as long as one.
+static void erase(device *self, uint64_t unique, uint64_t position, uint64_t byteCount) {
+    if (position > deviceBytes || byteCount > deviceBytes - position) {
+        reply(self, unique, EIO, NULL, 0);
+        return;
+    }
+    uint64_t head = (pageBytes - position % pageBytes) % pageBytes;
+    if (head > byteCount) head = byteCount;
+    uint64_t tail = (byteCount - head) % pageBytes;
+    memset(self->blocks + position, 0, head);
+    madvise(self->blocks + position + head, byteCount - head - tail, MADV_DONTNEED);
+    memset(self->blocks + position + byteCount - tail, 0, tail);
+    transfer next = {.unique = unique, .position = position, .isErasure = 1};
+    if (byteCount <= deviceRequestBytes) next.byteCount = (uint32_t)byteCount;
+    if (self->mode != deviceUnlimited) next.due = charge(self, &next);
+    self->queue[self->end++ % queueLimit] = next;
+}
+
 /// Replies to the transfers that are due. Returns the nanoseconds until the next one, or 0 if there is none.
 static uint64_t complete(device *self) {
     for (; self->first < self->end; self->first++) {
@@ -92,7 +111,7 @@ static uint64_t complete(device *self) {
         if (self->mode == deviceLimited && next->due > time) return next->due - time;
         struct fuse_write_out written = {.size = next->byteCount};
         if (next->isRead) reply(self, next->unique, 0, self->blocks + next->position, next->byteCount);
-        else reply(self, next->unique, 0, &written, sizeof written);
+        else reply(self, next->unique, 0, &written, next->isErasure ? 0 : sizeof written);
     }
     return 0;
 }
@@ -100,6 +119,9 @@ static uint64_t complete(device *self) {
 static void handle(device *self, const struct fuse_in_header *header) {
     const struct fuse_read_in *reading = (const void *)(header + 1);
     const struct fuse_write_in *writing = (const void *)(header + 1);
+    const struct fuse_fallocate_in *erasing = (const void *)(header + 1);
+    // A loop device takes discards only if it can learn the size of its file's blocks.
+    static const struct fuse_statfs_out sizes = {.st = {.bsize = pageBytes, .frsize = pageBytes}};
     static const struct fuse_init_out features = {
         .major = FUSE_KERNEL_VERSION, .minor = FUSE_KERNEL_MINOR_VERSION,
         .flags = FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_BIG_WRITES | FUSE_MAX_PAGES,
@@ -112,6 +134,8 @@ static void handle(device *self, const struct fuse_in_header *header) {
     switch (header->opcode) {
     case FUSE_READ: admit(self, header->unique, reading->offset, reading->size, NULL); break;
     case FUSE_WRITE: admit(self, header->unique, writing->offset, writing->size, writing + 1); break;
+    case FUSE_FALLOCATE: erase(self, header->unique, erasing->offset, erasing->length); break;
+    case FUSE_STATFS: reply(self, header->unique, 0, &sizes, sizeof sizes); break;
     case FUSE_INIT: reply(self, header->unique, 0, &features, sizeof features); break;
     case FUSE_GETATTR: reply(self, header->unique, 0, &attributes, sizeof attributes); break;
     case FUSE_OPEN: reply(self, header->unique, 0, &opened, sizeof opened); break;

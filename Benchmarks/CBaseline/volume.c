@@ -10,10 +10,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <linux/loop.h>
 #include <sched.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -243,4 +245,12 @@ int dmq_volume_run(const char *folder, const char *profile, const char *fileSyst
     if (status == 0) status = hold(&self);
     undo(&self);
     return status;
+}
+
+int dmq_volume_trim(const char *path) {
+    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0) return -1;
+    int result = ioctl(folder, FITRIM, &(struct fstrim_range){.len = UINT64_MAX});
+    close(folder);
+    return result;
 }

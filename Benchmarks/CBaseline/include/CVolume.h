@@ -10,3 +10,6 @@ enum { dmq_volume_unavailable = 69 };
 /// begin with a slash, it is the reason of a failure. The second line has the device and its limits.
 int dmq_volume_run(const char *_Nonnull folder, const char *_Nonnull profile,
                    const char *_Nonnull fileSystem);
+
+/// Frees the memory of the blocks that a volume's file system no longer uses; -1 on failure.
+int dmq_volume_trim(const char *_Nonnull path);
