@@ -1,6 +1,5 @@
 #define _GNU_SOURCE
 #include "CBaseline.h"
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -166,64 +165,11 @@ int dmq_child_time(const dmq_child *child, dmq_processor_time *time) {
     return 0;
 }
 
-/// The number behind `key` in a file of the child below /proc; -1 if it is missing.
-static int64_t read_number(const dmq_child *child, const char *name, const char *key) {
-    char path[64], line[128];
-    long long number = -1;
-    snprintf(path, sizeof path, "/proc/%d/%s", child->pid, name);
-    FILE *file = fopen(path, "r");
-    if (!file) return -1;
-    while (fgets(line, sizeof line, file)) {
-        if (strncmp(line, key, strlen(key)) == 0 && sscanf(line + strlen(key), "%lld", &number) == 1) break;
-    }
-    fclose(file);
-    return number;
-}
-
 uint64_t dmq_ended_children_time(void) {
     struct rusage usage;
     if (getrusage(RUSAGE_CHILDREN, &usage) != 0) return 0;
     return (uint64_t)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1000000000u +
            (uint64_t)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1000u;
-}
-
-int64_t dmq_child_memory(const dmq_child *child) {
-    int64_t kibibytes = read_number(child, "status", "VmRSS:");
-    return kibibytes < 0 ? -1 : kibibytes * 1024;
-}
-
-int64_t dmq_child_anonymous_memory(const dmq_child *child) {
-    int64_t kibibytes = read_number(child, "status", "RssAnon:");
-    return kibibytes < 0 ? -1 : kibibytes * 1024;
-}
-
-int dmq_child_mappings(const dmq_child *child) {
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/maps", child->pid);
-    FILE *file = fopen(path, "r");
-    if (!file) return -1;
-    int count = 0;
-    for (int next; (next = getc_unlocked(file)) != EOF;) count += next == '\n';
-    fclose(file);
-    return count;
-}
-
-int64_t dmq_child_disk_reads(const dmq_child *child) { return read_number(child, "io", "read_bytes:"); }
-
-int64_t dmq_child_reads_and_writes(const dmq_child *child) {
-    int64_t reads = read_number(child, "io", "syscr:"), writes = read_number(child, "io", "syscw:");
-    return reads < 0 || writes < 0 ? -1 : reads + writes;
-}
-
-int dmq_child_descriptors(const dmq_child *child) {
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/fd", child->pid);
-    DIR *directory = opendir(path);
-    if (!directory) return -1;
-    int count = 0;
-    for (struct dirent *entry; (entry = readdir(directory));) count += entry->d_name[0] != '.';
-    closedir(directory);
-    return count;
 }
 
 const char *dmq_own_path(void) {

@@ -75,10 +75,6 @@ static unsigned char *put_head(unsigned char *to, uint16_t key, uint16_t version
     return put_bytes(put16(put32(to, 0), nameByteCount), clientName, nameByteCount);
 }
 
-int dmq_load_add(dmq_load *load, const void *batch, size_t byteCount) {
-    return dmq_load_add_to(load, (uint32_t)load->frameCount, batch, byteCount);
-}
-
 int dmq_load_add_to(dmq_load *load, uint32_t partition, const void *batch, size_t byteCount) {
     size_t room = sizeByteCount + produceLengthAt + 5 + byteCount + produceTailByteCount;
     if (load->frameCount == loadLimit) return -1;

@@ -85,8 +85,6 @@ dmq_index *dmq_index_map(const char *path) {
     return index;
 }
 
-uint64_t dmq_index_count(const dmq_index *index) { return index->count; }
-
 void dmq_index_unmap(dmq_index *index) {
     if (!index) return;
     munmap((void *)index->entries, index->byteCount);

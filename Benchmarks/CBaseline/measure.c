@@ -64,33 +64,10 @@ int dmq_touch_memory(size_t byteCount) {
     return 0;
 }
 
-uint64_t dmq_available_memory(void) {
-    FILE *file = fopen("/proc/meminfo", "r");
-    if (!file) return 0;
-    char line[128];
-    unsigned long long kibibytes = 0;
-    while (fgets(line, sizeof line, file)) {
-        if (sscanf(line, "MemAvailable: %llu kB", &kibibytes) == 1) break;
-    }
-    fclose(file);
-    return (uint64_t)kibibytes * 1024;
-}
-
 double dmq_load_average(void) {
     double average = 0;
     return getloadavg(&average, 1) == 1 ? average : 0;
 }
-
-int64_t dmq_loopback_packets(void) {
-    FILE *file = fopen("/sys/class/net/lo/statistics/tx_packets", "r");
-    if (!file) return -1;
-    long long count;
-    if (fscanf(file, "%lld", &count) != 1) count = -1;
-    fclose(file);
-    return count;
-}
-
-int dmq_shows_progress(void) { return isatty(STDERR_FILENO); }
 
 void dmq_show(const char *text) {
     size_t left = strlen(text);
@@ -112,10 +89,3 @@ void dmq_nap(uint64_t nanoseconds) {
 }
 
 _Noreturn void dmq_exit(int status) { exit(status); }
-
-void dmq_raise_file_limit(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-}

@@ -158,21 +158,22 @@ struct BenchTests {
         options.lookupCount = 1000
         options.suite.isSmoke = true
         Self.benchmarks[index].change(&options)
-        let directory = try WorkDirectory(in: NSTemporaryDirectory() + "dmq-command-tests")
-        let made = try #require(StorageSuite(options).benchmarks(Self.benchmarks[index].name).first)
-        let benchmark = try made(directory)
-        try benchmark.prepare()
-        for _ in 0..<2 {
-            let baseline = try benchmark.runBaseline()
-            let ours = try benchmark.run()
-            #expect(ours.operationCount > 0)
-            #expect(ours.byteCount == baseline.byteCount)
-            #expect(ours.recordCount == baseline.recordCount)
-            if benchmark.title != "read" { #expect(ours.operationCount == baseline.operationCount) }
-            #expect(ours.wallNanoseconds > 0 && baseline.wallNanoseconds > 0)
+        let directory = TemporaryDirectory()
+        options.suite.directory = directory.path
+        let benchmark = try #require(try StorageSuite(options).benchmarks(Self.benchmarks[index].name).first)
+        func compare(_ sides: Sides) throws {
+            for _ in 0..<2 {
+                let baseline = try sides.baseline()
+                let ours = try sides.ours()
+                #expect(ours.operationCount > 0)
+                #expect(ours.byteCount == baseline.byteCount)
+                #expect(ours.recordCount == baseline.recordCount)
+                if benchmark.title != "read" { #expect(ours.operationCount == baseline.operationCount) }
+                #expect(ours.wallNanoseconds > 0 && baseline.wallNanoseconds > 0)
+            }
         }
-        try benchmark.finish()
-        #expect(try directory.fileSystem.contents(ofDirectory: directory.path).isEmpty)
+        try compare(try benchmark.prepare())
+        #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path).isEmpty)
     }
 
     @Test("the report is a table with every figure, and JSON with the same")

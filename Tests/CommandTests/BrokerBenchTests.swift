@@ -23,7 +23,7 @@ struct BrokerBenchTests {
             ["broker", "all", "--smoke", "--json", "--directory", directory.path])
         #expect(run.status == 0, "\(run.errors)")
         let results = try run.objects()
-        #expect(results.count == BrokerSuite(BrokerOptions()).benchmarks(.all).count)
+        #expect(try results.count == BrokerSuite(BrokerOptions()).benchmarks(.all).count)
         for result in results {
             let title = try #require(result["benchmark"] as? String)
             let figures = try #require(result["figures"] as? [NSDictionary])

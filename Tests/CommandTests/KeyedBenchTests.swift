@@ -48,8 +48,39 @@ private func medians(_ name: String, _ figures: [String: NSDictionary]) throws -
     try ["median", "baselineMedian"].map { try #require(figures[name]?[$0] as? Double, "\(name)") }
 }
 
-@Suite("dmq-bench broker keyed and backfill")
+@Suite("dmq-bench broker workload, keyed and backfill")
 struct KeyedBenchTests {
+    @Test("any workload runs over TLS on three nodes, and leaves a result file for each run")
+    func workload() throws {
+        let results = TemporaryDirectory()
+        let figures = try #require(
+            smoke(
+                "workload", "--workload", "tls-keyed", "--tls", "--nodes", "3", "--partitions", "6", "--rate",
+                "200", "--results", results.path, "--set", "offsets.topic.num.partitions=1"
+            ).first)
+        for name in ["lasting throughput", "end to end p99", "cores of the brokers", "cores of the load"] {
+            #expect(try medians(name, figures).allSatisfy { $0 > 0 }, "\(name)")
+        }
+        let files = try FileManager.default.contentsOfDirectory(atPath: results.path)
+        #expect(files.sorted() == ["dmq-1.json", "dmq-page-cache-1.json"])
+        for (file, durability) in [("dmq-1", "synced"), ("dmq-page-cache-1", "page-cache")] {
+            let data = try Data(contentsOf: URL(filePath: "\(results.path)/\(file).json"))
+            let result = try #require(try JSONSerialization.jsonObject(with: data) as? [String: Any])
+            let settings = try #require(result["settings"] as? [String: String])
+            #expect(settings["security"] == "TLS" && settings["replicas"] == "3")
+            #expect(settings["dmq.ack.durability"] == durability)
+        }
+    }
+
+    @Test("a missing or unknown workload is refused before a node starts")
+    func wrongWorkload() throws {
+        for (arguments, words) in [([], "--workload"), (["--workload", "nothing"], "built-in workloads")] {
+            let run = try Programs.run(
+                Programs.built("dmq-bench"), ["broker", "workload", "--server", "/nowhere"] + arguments)
+            #expect(run.status == 2 && run.errors.contains(words), "\(run.errors)")
+        }
+    }
+
     @Test("a keyed run at a rate includes rolls and deletions, and stands beside three C programs")
     func atRate() throws {
         // A deletion follows several syncs, so a busy disk needs a longer run.
@@ -152,7 +183,7 @@ struct KeyedBenchTests {
         }
         try files.createDirectory(atPath: "\(directory.path)/t-0", withIntermediateDirectories: true)
         try create("t-0/0.log")
-        let sample = try LogUpkeep.counted(in: directory.path, topic: "t", partitionCount: 1) {
+        let sample = try LogUpkeep.counted(in: [directory.path, "\(directory.path)/t-0"]) {
             for name in ["t-0/1.log", "t-0/1.index", "t-0/2.log", "new"] { try create(name) }
             try rename("t-0/0.log", to: "t-0/0.log.deleted")
             try files.removeItem(atPath: "\(directory.path)/t-0/0.log.deleted")

@@ -38,17 +38,8 @@ int dmq_touch_memory(size_t byteCount);
 /// memory.
 void dmq_pin_file(const char *path);
 
-/// Bytes of memory that can be had without swapping (MemAvailable).
-uint64_t dmq_available_memory(void);
-
 /// How many threads wanted a processor at once, on average over the last minute.
 double dmq_load_average(void);
-
-/// Packets that all processes have sent over the loopback interface; -1 if the count is not available.
-int64_t dmq_loopback_packets(void);
-
-/// 1 when standard error is a terminal, where progress is shown.
-int dmq_shows_progress(void);
 
 /// Writes to standard error.
 void dmq_show(const char *text);
@@ -64,9 +55,6 @@ void dmq_nap(uint64_t nanoseconds);
 
 /// Ends the process.
 _Noreturn void dmq_exit(int status);
-
-/// Sets the limit of open files as high as it may be.
-void dmq_raise_file_limit(void);
 
 // MARK: Batches
 
@@ -190,7 +178,6 @@ int64_t dmq_baseline_recover(const char *path, size_t windowByteCount, uint64_t 
 typedef struct dmq_index dmq_index;
 
 dmq_index *dmq_index_map(const char *path);
-uint64_t dmq_index_count(const dmq_index *index);
 
 /// Floor searches for `count` offsets that a generator makes from `seed`, each below `offsetLimit`. Returns
 /// the sum of the positions found.
@@ -224,9 +211,6 @@ void dmq_load_close(dmq_load *load);
 /// Kafka's error code, where that is why something failed; else 0.
 int dmq_load_error(const dmq_load *load);
 
-/// Prepares a Produce request with a batch for the next partition, counted from 0.
-int dmq_load_add(dmq_load *load, const void *batch, size_t byteCount);
-
 /// Prepares a Produce request with a batch for any partition.
 int dmq_load_add_to(dmq_load *load, uint32_t partition, const void *batch, size_t byteCount);
 
@@ -238,13 +222,6 @@ int dmq_load_add_to(dmq_load *load, uint32_t partition, const void *batch, size_
 /// - `latencies`: room for one a request, from when it was due (or sent, without an interval) to its answer;
 ///   may be null.
 int dmq_load_produce(dmq_load *load, uint64_t count, int inFlight, uint64_t interval, uint64_t *latencies);
-
-/// `dmq_load_produce` over up to 16 connections at the same time, each in a thread of its own: `count`
-/// requests in all, and `interval` between two of them. Afterwards `dmq_load_error` of each connection tells
-/// why it failed.
-int dmq_loads_produce(
-    dmq_load *const *loads, int loadCount, uint64_t count, int inFlight, uint64_t interval,
-    uint64_t *latencies);
 
 /// How to read the partitions for which requests are prepared.
 typedef struct {
@@ -344,24 +321,6 @@ int dmq_child_time(const dmq_child *child, dmq_processor_time *time);
 
 /// Nanoseconds of processor time of all programs that were started and have been waited for.
 uint64_t dmq_ended_children_time(void);
-
-/// Resident bytes, -1 on failure.
-int64_t dmq_child_memory(const dmq_child *child);
-
-/// The part of them that no file backs, -1 on failure.
-int64_t dmq_child_anonymous_memory(const dmq_child *child);
-
-/// Its memory mappings, -1 on failure.
-int dmq_child_mappings(const dmq_child *child);
-
-/// Bytes that it has read from disks, not from the page cache; -1 if the kernel does not count them.
-int64_t dmq_child_disk_reads(const dmq_child *child);
-
-/// Its system calls that read or write; -1 if the kernel does not count them.
-int64_t dmq_child_reads_and_writes(const dmq_child *child);
-
-/// Descriptors it has open, -1 on failure.
-int dmq_child_descriptors(const dmq_child *child);
 
 /// Path of the program that runs.
 const char *dmq_own_path(void);

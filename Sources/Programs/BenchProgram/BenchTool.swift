@@ -34,36 +34,38 @@ import LoadGenerator
 }
 
 private func runSeparate(_ action: BenchCommand.Action, _ arguments: [String]) async throws -> Int32 {
-    let description = action.description
-    return switch action {
-    case .run: try await WorkloadCommand.run.run(arguments)
-    case .limit: try await WorkloadCommand.limit.run(arguments)
-    case .report: try runTool(description, arguments, ReportCommand.run)
-    case .workloads: try runTool(description, arguments, WorkloadsCommand.run)
-    case .produce: try await TrafficCommand.run(.produce, arguments)
-    case .consume: try await TrafficCommand.run(.consume, arguments)
-    case .endToEnd: try await TrafficCommand.run(.endToEnd, arguments)
-    case .mixed: try await TrafficCommand.run(.mixed, arguments)
-    case .topics: try await TopicsCommand.run(arguments)
-    case .client: try await ClientCommand.run(arguments)
-    case .queue: try await QueueCommand.run(arguments)
-    case .volume: try VolumeCommand.run(arguments)
-    case .acl: try runTool(description, arguments) { AclCommand($0).run() }
-    case .tls: try await TLSCommand.run(arguments)
-    case .metadata: try runTool(description, arguments) { try MetadataCommand($0).run() }
-    case .scale: try runTool(description, arguments) { try ScaleCommand($0).run() }
-    case .planner: try runTool(description, arguments) { PlannerCommand($0).run() }
-    case .storage, .broker: invariantFailed("\(action) has no command line of its own")
+    switch action {
+    case .run: return try await WorkloadCommand.run.run(arguments)
+    case .limit: return try await WorkloadCommand.limit.run(arguments)
+    case .produce: return try await TrafficCommand.run(.produce, arguments)
+    case .consume: return try await TrafficCommand.run(.consume, arguments)
+    case .endToEnd: return try await TrafficCommand.run(.endToEnd, arguments)
+    case .mixed: return try await TrafficCommand.run(.mixed, arguments)
+    default: break
+    }
+    switch try CommandLineParser(action.description).parse(arguments) {
+    case .help(let text):
+        print(text, terminator: "")
+        return 0
+    case .run(let command): return try await runTool(action, command)
     }
 }
 
-/// Parses the command line of a tool, and runs the tool or prints its help.
-func runTool(
-    _ description: CommandDescription, _ arguments: [String], _ run: (ParsedCommand) throws -> Void
-) throws -> Int32 {
-    switch try CommandLineParser(description).parse(arguments) {
-    case .help(let text): print(text, terminator: "")
-    case .run(let command): try run(command)
+private func runTool(_ action: BenchCommand.Action, _ command: ParsedCommand) async throws -> Int32 {
+    switch action {
+    case .report: try ReportCommand.run(command)
+    case .workloads: try WorkloadsCommand.run(command)
+    case .topics: try await TopicsCommand.run(command)
+    case .client: try await ClientCommand.run(command)
+    case .queue: try await QueueCommand.run(command)
+    case .volume: return VolumeCommand.run(command)
+    case .acl: AclCommand(command).run()
+    case .tls: try await TLSCommand(command).run()
+    case .metadata: try MetadataCommand(command).run()
+    case .scale: try ScaleCommand(command).run()
+    case .planner: PlannerCommand(command).run()
+    case .run, .limit, .produce, .consume, .endToEnd, .mixed, .storage, .broker:
+        invariantFailed("\(action) parses its command line elsewhere")
     }
     return 0
 }

@@ -1,3 +1,5 @@
+import CBaseline
+
 /// Why a measurement could not be made.
 enum BenchmarkError: Error, CustomStringConvertible {
     /// The baseline was refused something by the operating system.
@@ -14,6 +16,11 @@ enum BenchmarkError: Error, CustomStringConvertible {
     case unfinished(Int, of: Int)
     /// Options that do not fit together.
     case wrongOptions(String)
+
+    /// A failure whose reason is in `errno`.
+    static func systemCall(_ what: String) -> BenchmarkError {
+        .broker("\(what): \(String(cString: dmq_error_text()))")
+    }
 
     var description: String {
         switch self {

@@ -1,31 +1,41 @@
 import Base
 import CBaseline
 
-/// A piece of work that is measured beside its baseline.
-protocol Benchmark: AnyObject {
-    /// Stands above the figures.
-    var title: String { get }
-    /// What `runBaseline` runs, in a word for the report.
-    var baselineName: String { get }
-    /// What the work was, for the report: names and values.
-    var settings: [(name: String, value: String)] { get }
-    var metrics: [Metric] { get }
-    /// What the figures are to be.
-    var targets: [Target] { get }
-    /// Further work whose figures are shown for orientation, without targets.
-    var references: [Reference] { get }
+/// What a benchmark depends on, for the report.
+typealias Setting = (name: String, value: String)
 
-    /// Makes what both sides need; not timed.
-    func prepare() throws
-    func runBaseline() throws -> Sample
-    func run() throws -> Sample
-    /// Checks that both sides did the same work, and removes what is left. Not timed.
-    func finish() throws
+/// A piece of work that is measured beside its baseline.
+struct Benchmark {
+    /// Stands above the figures.
+    let title: String
+    /// What the baseline is, in a word for the report.
+    var baselineName = "C"
+    let settings: [Setting]
+    let metrics: [Metric]
+    var targets: [Target] = []
+    /// Makes what the runs need, which lasts as long as the result. Not timed.
+    let prepare: () throws -> Sides
+
+    func expecting(_ targets: [Target]) -> Benchmark {
+        var benchmark = self
+        benchmark.targets = targets
+        return benchmark
+    }
 }
 
-extension Benchmark {
-    var baselineName: String { "C" }
-    var references: [Reference] { [] }
+/// The runs of one round.
+struct Sides {
+    var ours: () throws -> Sample
+    var baseline: () throws -> Sample
+    /// Further work whose figures are shown for orientation, without targets.
+    var references: [Reference] = []
+}
+
+extension Sides {
+    /// The same measurement of two things.
+    init<Subject>(_ ours: Subject, beside baseline: Subject, measure: @escaping (Subject) throws -> Sample) {
+        self.init(ours: { try measure(ours) }, baseline: { try measure(baseline) })
+    }
 }
 
 /// Work that gets a column of its own in a benchmark's report.
@@ -147,7 +157,7 @@ struct Comparison {
     let title: String
     var baselineName = "C"
     var referenceNames: [String] = []
-    let settings: [(name: String, value: String)]
+    let settings: [Setting]
     let figures: [Figure]
     let targets: [Target]
     let runCount: Int
@@ -159,27 +169,19 @@ struct Comparison {
     /// Runs the baseline, ours and the references in turn, `count` times.
     /// - Parameter showsTargets: false where the sizes are too small to say anything.
     static func run(
-        _ benchmark: any Benchmark, count: Int, showsTargets: Bool, progress: Progress
+        _ benchmark: Benchmark, count: Int, showsTargets: Bool, progress: Progress
     ) throws -> Comparison {
-        let references = benchmark.references
-        progress.begin(benchmark.title, steps: count * (2 + references.count) + 2)
-        try benchmark.prepare()
-        progress.step()
-        var baseline: [Sample] = []
-        var ours: [Sample] = []
-        var others: [[Sample]] = references.map { _ in [] }
-        for _ in 0..<count {
-            baseline.append(try benchmark.runBaseline())
-            progress.step()
-            ours.append(try benchmark.run())
-            progress.step()
-            for (place, reference) in references.enumerated() {
-                others[place].append(try reference.run())
-                progress.step()
-            }
+        progress.show(benchmark.title, done: 0)
+        defer { progress.end() }
+        let sides = try benchmark.prepare()
+        let references = sides.references
+        let runs = [sides.baseline, sides.ours] + references.map(\.run)
+        var samples: [[Sample]] = runs.map { _ in [] }
+        for step in 0..<count * runs.count {
+            progress.show(benchmark.title, done: Double(step) / Double(count * runs.count))
+            samples[step % runs.count].append(try runs[step % runs.count]())
         }
-        try benchmark.finish()
-        progress.end()
+        let (baseline, ours, others) = (samples[0], samples[1], Array(samples[2...]))
         return Comparison(
             title: benchmark.title, baselineName: benchmark.baselineName,
             referenceNames: references.map(\.name), settings: benchmark.settings,

@@ -123,17 +123,11 @@ struct MetadataCommand {
     private var memory: String { "peak resident \(ProcessUsage.ofProcess().peakResidentByteCount >> 20) MiB" }
 
     private func measure(_ name: String, count: Int, _ body: (Int) -> Void) -> String {
-        let clock = SystemClock()
-        let start = clock.monotonicNanoseconds()
-        for number in 0..<count { body(number) }
-        let microseconds = Int((clock.monotonicNanoseconds() - start) / 1000)
+        let microseconds = Int(milliseconds { for number in 0..<count { body(number) } } * 1000)
         return "\(name): \(count) in \(microseconds / 1000) ms, \(microseconds / max(count, 1)) us each"
     }
 
     private func measured(_ name: String, _ body: () throws -> Void) rethrows -> String {
-        let clock = SystemClock()
-        let start = clock.monotonicNanoseconds()
-        try body()
-        return "\(name): \((clock.monotonicNanoseconds() - start) / 1000) us"
+        "\(name): \(Int(try milliseconds(of: body) * 1000)) us"
     }
 }

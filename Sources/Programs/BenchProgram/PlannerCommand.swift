@@ -1,7 +1,6 @@
 import Balancing
 import Base
 internal import CommandLineKit
-import SystemIO
 
 /// `dmq-bench planner`: how long the balancer's planner takes for a large cluster.
 struct PlannerCommand {
@@ -81,13 +80,10 @@ struct PlannerCommand {
 
     private func measure(_ situation: String, _ cluster: ClusterState, _ options: PlanOptions = PlanOptions())
     {
-        let clock = SystemClock()
         var moveCount = 0
         let times = (0..<Self.runCount).map { _ in
-            let start = clock.monotonicNanoseconds()
-            moveCount = Planner.plan(cluster, options).moves.count
-            return clock.monotonicNanoseconds() - start
+            milliseconds { moveCount = Planner.plan(cluster, options).moves.count }
         }
-        print("\(situation): \(moveCount) moves, median \(times.sorted()[Self.runCount / 2] / 1_000_000) ms")
+        print("\(situation): \(moveCount) moves, median \(Int(median(of: times) ?? 0)) ms")
     }
 }

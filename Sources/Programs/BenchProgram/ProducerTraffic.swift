@@ -21,8 +21,8 @@ struct ProducerTraffic {
     }
 
     init(
-        valueByteCount: Int, recordsPerBatch recordCount: Int, codec: CompressionCodec, count: Int,
-        now: Timestamp
+        valueByteCount: Int, recordsPerBatch recordCount: Int, codec: CompressionCodec = .none, count: Int,
+        now: Timestamp = Timestamp(SystemClock().wallClockMilliseconds())
     ) throws {
         var generator = SeededGenerator(seed: 1)
         let compressor = Compressor()

@@ -104,3 +104,15 @@ enum Report {
         }
     }
 }
+
+/// Prints one JSON object on a line.
+func printJSON(_ fields: (inout JSONText) -> Void) {
+    var json = JSONText()
+    json.object(fields)
+    print(json.text)
+}
+
+extension Int {
+    /// Such as "64 KiB".
+    var asBytes: String { ByteCountText.format(Int64(self)) }
+}

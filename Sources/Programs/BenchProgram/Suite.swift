@@ -66,27 +66,23 @@ struct SizeReader {
 
 /// Runs benchmarks one after the other and prints what they found.
 enum Suite {
-    typealias Maker = (WorkDirectory) throws -> any Benchmark
-
     /// Keeps the first run from paying for pages that a virtual machine has never used.
     static func touchMemory(byteCount: Int) throws {
-        guard dmq_touch_memory(min(byteCount, Int(dmq_available_memory() / 2))) == 0 else {
+        let available = (kernelNumber("MemAvailable:", in: "/proc/meminfo") ?? 0) << 10
+        guard dmq_touch_memory(min(byteCount, available / 2)) == 0 else {
             throw BenchmarkError.baselineFailed("no memory to touch")
         }
     }
 
-    /// - Parameter makers: in the order in which they run; each is made when the one before it is done.
     /// - Throws: when all have run, and some of them failed.
-    static func run(_ makers: [Maker], _ options: SuiteOptions) throws {
+    static func run(_ benchmarks: [Benchmark], _ options: SuiteOptions) throws {
         let progress = Progress()
-        let directory = try WorkDirectory(in: options.directory)
-        dmq_raise_file_limit()
-        progress.begin("touching memory", steps: 1)
+        _ = try OpenFileLimit.raise()
+        progress.show("touching memory", done: 0)
         try touchMemory(byteCount: options.touchByteCount)
         progress.end()
         var failureCount = 0
-        for make in makers {
-            let benchmark = try make(directory)
+        for benchmark in benchmarks {
             do {
                 let comparison = try Comparison.run(
                     benchmark, count: options.runCount, showsTargets: !options.isSmoke, progress: progress)
@@ -98,6 +94,6 @@ enum Suite {
                 failureCount += 1
             }
         }
-        if failureCount > 0 { throw BenchmarkError.unfinished(failureCount, of: makers.count) }
+        if failureCount > 0 { throw BenchmarkError.unfinished(failureCount, of: benchmarks.count) }
     }
 }

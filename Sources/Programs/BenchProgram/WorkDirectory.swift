@@ -31,6 +31,10 @@ final class WorkDirectory {
         try file.write([BufferSlice(IOBuffer(copying: Array(text.utf8)))], at: 0)
     }
 
+    func read(_ path: String) throws(IOError) -> String {
+        String(decoding: try WholeFile.read(path, maximumByteCount: 1 << 30), as: UTF8.self)
+    }
+
     /// Makes a new, empty directory under a name.
     func makeDirectory(_ name: String) throws(IOError) -> String {
         let directory = "\(path)/\(name)"

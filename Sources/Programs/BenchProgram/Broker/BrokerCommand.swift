@@ -6,7 +6,7 @@ import LogStorage
 enum BrokerCommand {
     enum Action: String, CommandAction {
         case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
-            ceiling, keyed, backfill, scrub, tiering, mirror
+            ceiling, workload, keyed, backfill, scrub, tiering, mirror
         case batchCost = "batch-cost"
         case smallBatches = "small-batches"
         case idleFetches = "idle-fetches"
@@ -52,6 +52,15 @@ enum BrokerCommand {
             CommandDescription(
                 name: "replication-partitions",
                 summary: "Idle costs and failover time with many replicated partitions."),
+            CommandDescription(
+                name: "workload",
+                summary: "Any workload of dmq-bench run: synced compared with page-cache, and with Kafka.",
+                notes: [
+                    "Each topic has a replica on every node. --rate, --pace, --partitions, --duration and "
+                        + "--warm-up replace the workload's values only if they are given.",
+                    "\"lasting throughput\" counts the time until the consumers have all records and the "
+                        + "file system has no dirty pages. Lost or repeated records fail the benchmark.",
+                ]),
             CommandDescription(
                 name: "keyed",
                 summary: "Keyed records over many partitions: synced compared with page-cache.",
@@ -101,6 +110,8 @@ enum BrokerCommand {
                 "dmq-bench broker produce --set dmq.lanes=1", "with a changed setting of dmq server"),
             CommandExample(
                 "dmq-bench broker keyed --nodes 1 --partitions 1000 --pace rate", "one keyed load"),
+            CommandExample(
+                "dmq-bench broker workload --workload tls-keyed --tls --kafka /opt/kafka", "beside Kafka"),
         ])
 
     /// - Returns: the program's exit status.
@@ -109,7 +120,7 @@ enum BrokerCommand {
         let action = Action(command)
         let fault: String? =
             switch action {
-            case .keyed, .batchCost: options.keyedFault
+            case .workload, .keyed, .batchCost: options.keyedFault
             case .smallBatches: options.smallBatches.fault(with: options)
             case .bareNode: nil
             default: options.fault
@@ -119,16 +130,23 @@ enum BrokerCommand {
         case .ceiling:
             guard dmq_ceiling_serve(options.suite.directory, options.durability == .synced ? 1 : 0) == 0
             else { throw BenchmarkError.baselineFailed("cannot serve in \(options.suite.directory)") }
-        case .bareNode: try BareCluster.serveNode(command)
+        case .bareNode: try serveBareNode(command)
         case .mirror: try MirrorCostCommand(options).run()
         case .idleFetches: try IdleFetchCommand(options).run()
         case .requests: try RequestCostCommand(options).run()
-        case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
-            .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,
-            .smallBatches, .scrub, .tiering, .all:
-            try BrokerSuite(options).run(action)
+        default: try Suite.run(BrokerSuite(options).benchmarks(action), options.suite)
         }
         return 0
+    }
+
+    private static func serveBareNode(_ command: ParsedCommand) throws -> Never {
+        let words = (command.textIfGiven("ports") ?? "").split(separator: ",")
+        let ports = words.map { Int32(UInt16($0) ?? 0) }
+        guard !ports.isEmpty, !ports.contains(0) else {
+            throw BenchmarkError.wrongOptions("--ports must list ports from 1 to 65535")
+        }
+        dmq_bare_serve(
+            command.text("directory"), Int32(command.integer("partitions")), ports, Int32(ports.count))
     }
 
     private static let options =
@@ -139,7 +157,8 @@ enum BrokerCommand {
                 summary: "size of a batch; crowd always sends single records"),
             CommandOption(
                 "partitions", .integer(1...5000), default: "6",
-                summary: "partitions of the topic; over 256 only for keyed, batch-cost and small-batches"),
+                summary: "partitions of the topic; over 256 for workload, keyed, batch-cost and small-batches"
+            ),
             CommandOption(
                 "durability", .choice(AckDurability.allCases.map(\.rawValue)), default: "page-cache",
                 summary: "whether records are acknowledged when synced or when written"),
@@ -151,14 +170,14 @@ enum BrokerCommand {
             CommandOption(
                 "fetch-bytes", .byteCount, default: "1MiB", summary: "maximum size of a fetch response"),
             CommandOption(
-                "rate", .integer(1...100_000), default: "1000",
-                summary: "latency, backfill, scrub, keyed, small-batches: records per second"),
+                "rate", .integer(1...1_000_000), default: "1000",
+                summary: "latency, backfill, scrub, workload, keyed, small-batches: records per second"),
             CommandOption(
                 "duration", .duration, default: "10s",
                 summary: "length of a run at a rate, or of an idle measurement; keyed: 60s"),
             CommandOption(
                 "warm-up", .duration, default: "3s",
-                summary: "keyed, batch-cost, small-batches, backfill, scrub: time to write before measuring"),
+                summary: "time to write before measuring, for loads that last for --duration"),
             CommandOption(
                 "producers", .integer(1...10_000), default: "1000",
                 summary: "crowd: number of producers; small-batches: 48"),
@@ -191,5 +210,6 @@ enum BrokerCommand {
                 summary: "the dmq executable to measure [next to dmq-bench]"),
             CommandOption(
                 "set", .text, placeholder: "KEY=VALUE", repeats: true, summary: "a setting for dmq server"),
-        ] + KeyedOptions.commandOptions + SmallBatchOptions.commandOptions + SuiteOptions.commandOptions
+        ] + WorkloadOptions.commandOptions + KeyedOptions.commandOptions + SmallBatchOptions.commandOptions
+        + SuiteOptions.commandOptions
 }

@@ -1,4 +1,3 @@
-import CBaseline
 internal import CommandLineKit
 import LoadGenerator
 import LogStorage
@@ -34,12 +33,13 @@ struct BrokerOptions: Equatable {
     var memberCount = 1000
     var groupCount = 10_000
     /// Path of the program `dmq`.
-    var server = BrokerOptions.neighbour
+    var server = ClusterPlan.neighbour
     /// Settings of the server, `key=value`.
     var settings: [String] = []
     /// Nil for all.
     var tieringPart: TieringPart?
     var keyed = KeyedOptions()
+    var workload = WorkloadOptions()
     var smallBatches = SmallBatchOptions()
     var suite = SuiteOptions()
 
@@ -73,6 +73,7 @@ struct BrokerOptions: Equatable {
         reader.duration("warm-up", &warmUp)
         tieringPart = command.textIfGiven("part").flatMap { TieringPart(rawValue: $0) }
         keyed = KeyedOptions(command)
+        workload = WorkloadOptions(command)
         smallBatches = SmallBatchOptions(command)
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         if let path = command.textIfGiven("server") { server = path }
@@ -93,16 +94,11 @@ struct BrokerOptions: Equatable {
         groupCount = 50
     }
 
-    /// The `dmq` that was built with this program.
-    private static var neighbour: String {
-        let path = String(cString: dmq_own_path())
-        return (path.lastIndex(of: "/").map { String(path[...$0]) } ?? "") + "dmq"
-    }
-
     /// What is wrong with the options taken together; nil when nothing is.
     var fault: String? {
         if partitionCount > 256 {
-            return "--partitions must be at most 256, except for keyed, batch-cost and small-batches"
+            return
+                "--partitions must be at most 256, except for workload, keyed, batch-cost and small-batches"
         }
         if batchByteCount < 256 || batchByteCount > 900_000 {
             return "--batch-bytes must be from 256 to 900000"
@@ -119,7 +115,7 @@ struct BrokerOptions: Equatable {
         return nil
     }
 
-    /// The same for `keyed` and `batch-cost`, whose batches the client makes.
+    /// The same for `workload`, `keyed` and `batch-cost`, whose batches the client makes.
     var keyedFault: String? {
         if !(1...900_000).contains(batchByteCount) { return "--batch-bytes must be from 1 to 900000" }
         if !(TrafficOptions.leastRecordByteCount...900_000).contains(recordByteCount) {
@@ -129,7 +125,7 @@ struct BrokerOptions: Equatable {
             return "--duration must be from 10ms to 1h"
         }
         if let kafka = keyed.kafka {
-            if keyed.disk != .real { return "--kafka needs --disk real" }
+            if keyed.disk == .model { return "--kafka contradicts --disk model" }
             if !kafka.isComplete { return "--kafka must be a folder with bin/kafka-server-start.sh" }
         }
         // Earlier releases would ignore the model, and run at the speed of memory.
@@ -159,23 +155,45 @@ struct BrokerOptions: Equatable {
 
     var durationNanoseconds: UInt64 { duration.nanoseconds }
 
-    /// A run of dmq's client against the broker at `port`.
-    /// - Parameter arguments: further options of the command of this kind.
-    func traffic(_ kind: TrafficKind, port: Int32, _ arguments: [String]) throws -> TrafficOptions {
-        var traffic = try TrafficOptions(
-            kind,
-            arguments: ["--bootstrap", "127.0.0.1:\(port)", "--record-bytes", "\(recordByteCount)"]
-                + arguments)
-        traffic.durationNanoseconds = durationNanoseconds
-        traffic.warmUpNanoseconds = warmUp.nanoseconds
-        return traffic
+    func with<Value>(_ option: WritableKeyPath<BrokerOptions, Value>, _ value: Value) -> BrokerOptions {
+        var options = self
+        options[keyPath: option] = value
+        return options
     }
 
-    /// For the report.
-    var settingsText: [(name: String, value: String)] {
-        [
-            ("record", ByteCountText.format(Int64(recordByteCount))),
-            ("partitions", "\(partitionCount)"), ("durability", durability.rawValue),
-        ] + settings.map { ("set", $0) }
+    /// Nodes with the program, the durability and the settings of these options.
+    func nodes(_ program: ClusterPlan.Program = .dmq, count: Int = 1) -> ClusterPlan {
+        ClusterPlan(
+            program: program, nodeCount: count, server: server, durability: durability, settings: settings,
+            directory: suite.directory)
+    }
+
+    // MARK: For the report
+
+    enum Shown {
+        case record, partitions, durability, set, batch, answer, inFlight, runBytes, runTime, idle
+        case stored, storedBatch
+        /// The first four.
+        case usual
+    }
+
+    func shown(_ names: Shown...) -> [Setting] {
+        names.flatMap { name -> [Setting] in
+            switch name {
+            case .record: [("record", recordByteCount.asBytes)]
+            case .partitions: [("partitions", "\(partitionCount)")]
+            case .durability: [("durability", durability.rawValue)]
+            case .set: settings.map { ("set", $0) }
+            case .batch: [("batch", batchByteCount.asBytes)]
+            case .answer: [("answer", fetchByteCount.asBytes)]
+            case .inFlight: [("in flight", "\(inFlight)")]
+            case .runBytes: [("run", totalByteCount.asBytes)]
+            case .runTime: [("run", DurationText.format(nanoseconds: durationNanoseconds))]
+            case .idle: [("idle", DurationText.format(nanoseconds: durationNanoseconds))]
+            case .stored: [("stored", totalByteCount.asBytes)]
+            case .storedBatch: [("stored batch", batchByteCount.asBytes)]
+            case .usual: shown(.record, .partitions, .durability, .set)
+            }
+        }
     }
 }

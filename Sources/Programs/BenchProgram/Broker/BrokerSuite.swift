@@ -1,143 +1,87 @@
 import Base
 import LogStorage
 
-/// Runs the benchmarks that a command asks for and prints what they found.
+/// The benchmarks that each subcommand of `dmq-bench broker` runs.
 struct BrokerSuite {
     private let options: BrokerOptions
 
     init(_ options: BrokerOptions) { self.options = options }
 
-    func run(_ action: BrokerCommand.Action) throws { try Suite.run(benchmarks(action), options.suite) }
-
-    func benchmarks(_ action: BrokerCommand.Action) -> [Suite.Maker] {
-        let options = options
+    func benchmarks(_ action: BrokerCommand.Action) throws -> [Benchmark] {
         switch action {
-        case .produce: return [{ ProduceBenchmark(options, $0) }]
-        case .client: return [{ ClientBenchmark(options, $0) }]
-        case .consume: return [{ ConsumeBenchmark(options, $0) }]
-        case .latency: return [{ RateBenchmark(options, $0) }]
-        case .crowd: return [{ CrowdBenchmark(options, $0) }]
-        case .start: return [{ StartBenchmark(options, $0) }]
-        case .restart: return [{ RestartBenchmark(options, $0) }]
-        case .groups: return groups(targets: false)
-        case .replication: return replication(options)
-        case .replicationCost: return replicationCost(options)
-        case .replicationLatency: return [{ ReplicatedRateBenchmark(options, $0) }]
-        case .replicationPartitions: return [{ ReplicatedPartitionsBenchmark(options, $0) }]
-        case .keyed: return keyed(options.keyed.points, targets: true)
-        case .batchCost: return keyed(options.keyed.batchCostPoints, targets: false)
-        case .smallBatches: return [{ SmallBatchBenchmark(options, $0) }]
-        case .backfill: return [{ BackfillBenchmark(options, $0) }]
-        case .scrub:
-            return [
-                { ScrubCostBenchmark(options, $0) }, { ScrubLatencyBenchmark(options, $0) },
-                { RepairBenchmark(options, $0) },
-            ]
+        case .produce: [.produce(options)]
+        case .client: [.client(options)]
+        case .consume: [.consume(options)]
+        case .latency: [.latency(options)]
+        case .crowd: [.crowd(options)]
+        case .start: [.start(options)]
+        case .restart: [.restart(options)]
+        case .groups: groups.map { $0.expecting([]) }
+        case .replication: Benchmark.replication(options)
+        case .replicationCost: Benchmark.replicationCosts(options)
+        case .replicationLatency: [.replicationLatency(options)]
+        case .replicationPartitions: [.replicatedPartitions(options)]
+        case .workload: [try .workload(options)]
+        case .keyed: Benchmark.keyed(options.keyed.points, options)
+        case .batchCost: Benchmark.keyed(options.keyed.batchCostPoints, options).map { $0.expecting([]) }
+        case .smallBatches: [.smallBatches(options)]
+        case .backfill: [.backfill(options)]
+        case .scrub: [.scrubCost(options), .scrubLatency(options), .repair(options)]
         case .tiering:
-            let parts = options.tieringPart.map { [$0] } ?? TieringPart.allCases
-            return parts.map { part in { part.benchmark(options, $0) } }
-        case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
+            (options.tieringPart.map { [$0] } ?? TieringPart.allCases).map { $0.benchmark(options) }
+        case .all: singleNode + groups + Benchmark.replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
-        case .requests, .idleFetches, .mirror, .ceiling, .bareNode: return []
+        case .requests, .idleFetches, .mirror, .ceiling, .bareNode: []
         }
     }
 
-    private var all: [Suite.Maker] {
+    private var singleNode: [Benchmark] {
         let small = with(recordByteCount: 100)
         let large = with(recordByteCount: 1 << 10)
-        // In milliseconds: 0.8 for one in a hundred, 3 for one in a thousand.
-        let latency = Metric.latencies("acknowledged") { $0.operationLatency }
         let asFast = [Target(.throughput, .ratioAtLeast(0.8))]
+        let idle = Target(.coreShare, .atMost(0.1))
+        func cpu(_ limit: Double) -> [Target] { [Target(.processorTime, .atMost(limit))] }
         return [
-            { ProduceBenchmark(small, $0, targets: [Target(.processorTime, .atMost(0.8))]) },
-            { ProduceBenchmark(large, $0, targets: [Target(.processorTime, .atMost(0.5))]) },
-            { ProduceBenchmark(synced(small), $0) },
-            { ProduceBenchmark(synced(large), $0) },
-            { ProduceBenchmark(synced(small), $0, beside: .pageCache, targets: asFast) },
-            { ProduceBenchmark(synced(large), $0, beside: .pageCache, targets: asFast) },
-            { ClientBenchmark(small, $0, targets: asFast) },
-            { ClientBenchmark(large, $0, targets: asFast) },
-            { ConsumeBenchmark(small, $0, targets: [Target(.processorTime, .atMost(0.25))]) },
-            { ConsumeBenchmark(large, $0, targets: [Target(.processorTime, .atMost(0.25))]) },
-            {
-                RateBenchmark(
-                    large, $0, targets: [Target(latency[1], .atMost(800)), Target(latency[2], .atMost(3000))])
-            },
-            { RateBenchmark(synced(large), $0) },
-            { CrowdBenchmark(small, $0) },
-            { CrowdBenchmark(small, $0, beside: .oneProducer) },
-            {
-                StartBenchmark(
-                    large, $0,
-                    targets: [
-                        Target(.start, .atMost(50)), Target(.memory, .atMost(30)),
-                        Target(.coreShare, .atMost(0.1)),
-                    ])
-            },
-            {
-                RestartBenchmark(
-                    large, $0, targets: [Target(.start, .atMost(3000)), Target(.coreShare, .atMost(0.1))])
-            },
+            .produce(small).expecting(cpu(0.8)),
+            .produce(large).expecting(cpu(0.5)),
+            .produce(synced(small)),
+            .produce(synced(large)),
+            .produce(synced(small), besidePageCache: true).expecting(asFast),
+            .produce(synced(large), besidePageCache: true).expecting(asFast),
+            .client(small).expecting(asFast),
+            .client(large).expecting(asFast),
+            .consume(small).expecting(cpu(0.25)),
+            .consume(large).expecting(cpu(0.25)),
+            // In milliseconds: 0.8 for one in a hundred, 3 for one in a thousand.
+            .latency(large).expecting([
+                Target(Metric.acknowledged[1], .atMost(800)), Target(Metric.acknowledged[2], .atMost(3000)),
+            ]),
+            .latency(synced(large)),
+            .crowd(small),
+            .crowd(small, besideOneProducer: true),
+            .start(large).expecting([Target(.start, .atMost(50)), Target(.memory, .atMost(30)), idle]),
+            .restart(large).expecting([Target(.start, .atMost(3000)), idle]),
         ]
     }
 
-    /// One large group of either protocol, then many small ones. What a member costs may not grow with their
-    /// number.
-    private func groups(targets: Bool) -> [Suite.Maker] {
-        let options = options
+    /// One large group of either protocol, then many small ones.
+    private var groups: [Benchmark] {
         let shapes = [
             GroupShape(groupCount: 1, memberCount: options.memberCount),
             GroupShape(groupCount: 1, memberCount: options.memberCount, usesConsumerProtocol: true),
             GroupShape(groupCount: options.groupCount, memberCount: 1),
         ]
-        return shapes.flatMap { shape in
-            GroupPhase.allCases.map { phase in
-                let bound = [Target(GroupBenchmark.cost(phase), .ratioAtMost(1.5))]
-                return { GroupBenchmark(phase, shape, options, $0, targets: targets ? bound : []) }
-            }
-        }
-    }
-
-    private func keyed(_ points: [KeyedPoint], targets: Bool) -> [Suite.Maker] {
-        let options = options
-        return points.map { point in { KeyedBenchmark(point, options, $0, hasTargets: targets) } }
-    }
-
-    /// Three nodes beside one.
-    private func replication(_ options: BrokerOptions) -> [Suite.Maker] {
-        replicationCost(options) + [
-            { ReplicatedRateBenchmark(options, $0) }, { ReplicatedPartitionsBenchmark(options, $0) },
-        ]
-    }
-
-    /// With the batches of the options, and with those that librdkafka makes when records come faster than
-    /// they are acknowledged. The targets are for the latter.
-    private func replicationCost(_ options: BrokerOptions) -> [Suite.Maker] {
-        var large = options
-        large.batchByteCount = max(options.batchByteCount, 600 << 10)
-        large.inFlight = max(options.inFlight, 32)
-        return [
-            { ReplicatedProduceBenchmark(large, $0, targets: ReplicatedProduceBenchmark.targets) },
-            { ReplicatedProduceBenchmark(options, $0, targets: []) },
-        ]
+        return shapes.flatMap { shape in GroupPhase.allCases.map { .groups($0, shape, options) } }
     }
 
     private func with(recordByteCount: Int) -> BrokerOptions {
-        var options = options
-        options.recordByteCount = recordByteCount
-        options.durability = .pageCache
-        return options
+        options.with(\.recordByteCount, recordByteCount).with(\.durability, .pageCache)
     }
 
     /// Less of it, as disks are slow, and more of it at once: with few requests in flight the time of a sync
     /// decides how many there are in a second, whatever the server does.
     private func synced(_ options: BrokerOptions) -> BrokerOptions {
-        var options = options
-        options.durability = .synced
-        options.totalByteCount /= 4
-        options.inFlight = Self.syncedInFlight
-        return options
+        options.with(\.durability, .synced).with(\.totalByteCount, options.totalByteCount / 4)
+            .with(\.inFlight, 64)
     }
-
-    private static let syncedInFlight = 64
 }

@@ -37,7 +37,7 @@ final class GroupCrowd: Crowd {
     private var nextOffset: Int64 = 0
 
     private static let sharedConnectionCount = 64
-    static let topic = "benchmark"
+    static let topic = TestedCluster.topic
 
     init(port: Int32, _ shape: GroupShape) throws {
         let count =

@@ -22,29 +22,24 @@ final class QueueBenchmark {
     private static let recordsPerSlowMember = 50
 
     private let command: ParsedCommand
-    private let server: TestedServer
-    private let directory: WorkDirectory
+    private let server: TestedCluster
     private let client: Client
     private let clock = SystemClock()
     private var groupCount = 0
 
     init(_ command: ParsedCommand) throws {
         self.command = command
-        var options = BrokerOptions()
-        options.durability = .synced
-        options.server = command.textIfGiven("server") ?? options.server
-        options.settings =
-            [
-                "group.share.max.partition.max.record.locks=10000",
-                "group.share.partition.max.record.locks=\(command.integer("locks"))",
-            ] + command.texts("set")
-        directory = try WorkDirectory(in: command.text("directory"))
-        server = try TestedServer(.dmq, options, in: directory.path)
+        let locks = [
+            "group.share.max.partition.max.record.locks=10000",
+            "group.share.partition.max.record.locks=\(command.integer("locks"))",
+        ]
+        server = try ClusterPlan(
+            server: command.textIfGiven("server") ?? ClusterPlan.neighbour,
+            settings: locks + command.texts("set"), directory: command.text("directory")
+        ).start()
         try server.makeTopic(Self.topic, partitionCount: 1)
-        client = try Client(ClientConfiguration(bootstrapServers: ["127.0.0.1:\(server.port)"]))
+        client = try Client(ClientConfiguration(bootstrapServers: [server.address(of: 0)]))
     }
-
-    deinit { server.kill() }
 
     // MARK: Common steps
 
@@ -72,12 +67,8 @@ final class QueueBenchmark {
     }
 
     private func seconds(since start: Seconds = (0, 0)) -> Seconds {
-        var time = dmq_processor_time()
-        _ = dmq_child_time(server.child, &time)
-        return (
-            Double(clock.monotonicNanoseconds()) / 1e9 - start.elapsed,
-            Double(time.total) / 1e9 - start.broker
-        )
+        let cpu = Double(server.children[0].processorTime.total) / 1e9
+        return (Double(clock.monotonicNanoseconds()) / 1e9 - start.elapsed, cpu - start.broker)
     }
 
     /// Reads records in place, and accepts them batch by batch.

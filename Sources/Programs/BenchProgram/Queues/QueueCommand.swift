@@ -45,12 +45,8 @@ enum QueueCommand {
                 "dmq-bench queue --scenario delayed", "memory and lateness, also for a tenth of the records"),
         ])
 
-    static func run(_ arguments: [String]) async throws -> Int32 {
-        switch try CommandLineParser(description).parse(arguments) {
-        case .help(let text): print(text, terminator: "")
-        case .run(let command): show(try await measure(command), asJSON: command.flag("json"))
-        }
-        return 0
+    static func run(_ command: ParsedCommand) async throws {
+        show(try await measure(command), asJSON: command.flag("json"))
     }
 
     private static func measure(_ command: ParsedCommand) async throws -> [QueueBenchmark.Row] {
@@ -71,12 +67,11 @@ enum QueueCommand {
         var table = TextTable(columns: columns)
         for row in rows {
             table.append([row.name] + row.figures.map { DecimalText.format($0.value, significantDigits: 3) })
-            var json = JSONText()
-            json.object { json in
+            guard asJSON else { continue }
+            printJSON { json in
                 json.field("what", row.name)
                 for (name, value) in row.figures { json.field(name, value) }
             }
-            if asJSON { print(json.text) }
         }
         if !asJSON { print(table.text, terminator: "") }
     }

@@ -1,6 +1,6 @@
-import Base
 import CBaseline
 import KafkaProtocol
+import LoadGenerator
 import RecordFormat
 internal import TextFormats
 
@@ -8,65 +8,54 @@ internal import TextFormats
 /// Compares their CPU time, and measures the mirror's lag and the cost of idle partitions.
 struct MirrorCostCommand {
     private let options: BrokerOptions
-    private let load: ClusterLoad
+    private let source: TestedCluster
     private let target: TestedCluster
-    private let batchNanoseconds: UInt64
 
-    private static let bytesPerSecond: UInt64 = 50_000_000
-    /// The lag is measured at the end of each.
-    private static let roundCount: UInt64 = 10
+    private static let bytesPerSecond = 50_000_000
+    /// The lag is measured so often during the run.
+    private static let lagCount: UInt64 = 10
 
-    init(_ options: BrokerOptions) throws {
-        var single = options
-        single.partitionCount = 1
-        single.settings.append("dmq.balancer.enable=false")
-        self.options = single
-        let directory = try WorkDirectory(in: options.suite.directory)
-        let recordCount = max(1, options.batchByteCount / max(options.recordByteCount, 1))
-        batchNanoseconds = max(
-            1, UInt64(recordCount * options.recordByteCount) * 1_000_000_000 / Self.bytesPerSecond)
-        load = try ClusterLoad(
-            nodeCount: 2, connectionCount: 1, single, directory, recordsPerBatch: recordCount)
-        target = try TestedCluster(nodeCount: 1, single, directory, named: "target")
+    init(_ given: BrokerOptions) throws {
+        options = given.with(\.partitionCount, 1).with(
+            \.settings, given.settings + ["dmq.balancer.enable=false"])
+        source = try options.nodes(count: 2).start()
+        target = try options.nodes().start()
     }
 
     func run() throws {
-        try mirror(ClusterLoad.topic)
-        _ = try produceRound()
-        var (lags, byteCount, follower): ([UInt64], UInt64, Sample) = ([], 0, Sample())
-        let copier = try Sample.measured(.children(target.children)) { _ in
-            follower = try Sample.measured(.child(load.cluster.children[1])) { _ in
-                for _ in 0..<Self.roundCount {
-                    let round = try produceRound()
-                    lags.append(round.lag)
-                    byteCount += round.byteCount
+        try mirror(TestedCluster.topic, partitionCount: 1)
+        let load = try options.load(
+            .produce, on: source, rate: Self.bytesPerSecond / options.recordByteCount,
+            "--batch", "\(options.batchByteCount)", "--in-flight", "\(options.inFlight)", "--no-idempotence")
+        var (lags, copier, follower): ([Double], Sample, Sample) = ([], Sample(), Sample())
+        let written = try GeneratedLoad.run(load, on: source) { load in
+            var written = Sample()
+            copier = try target.measured { _ in
+                follower = try Sample.measured(.children([source.children[1]])) { _ in
+                    written = try load.measure { lags = try measureLags() }
                 }
             }
+            return written
         }
         let idleCount = options.suite.isSmoke ? 10 : 1_000
-        try load.cluster.makeTopic("idle", partitionCount: idleCount)
-        try mirror("idle")
+        try mirror("idle", partitionCount: idleCount)
         dmq_nap(options.durationNanoseconds)
-        let idle = Sample.measured(.children(target.children)) { _ in dmq_nap(options.durationNanoseconds)
-        }
-        func cpu(_ sample: Sample) -> Double { Double(sample.userNanoseconds + sample.systemNanoseconds) }
-        let bytes = Double(byteCount)
-        show("rate", bytes * 1e3 / Double(copier.wallNanoseconds), "MB/s")
-        show("CPU of the follower", cpu(follower) / bytes, "s/GB")
-        show("CPU of the mirror", cpu(copier) / bytes, "s/GB")
-        show("mirror/follower", cpu(copier) / max(cpu(follower), 1), "times")
-        show("median lag", Double(lags.sorted()[lags.count / 2]) / 1e6, "ms")
-        show("greatest lag", Double(lags.max() ?? 0) / 1e6, "ms")
-        show(
-            "CPU with \(idleCount) idle partitions", cpu(idle) * 100 / Double(idle.wallNanoseconds),
-            "% of a core")
+        let idle = target.measuredIdle(for: options.durationNanoseconds)
+        show("rate", written[.throughput], "MB/s")
+        show("CPU of the follower", follower.cpuNanoseconds / Double(written.byteCount), "s/GB")
+        show("CPU of the mirror", copier.cpuNanoseconds / Double(written.byteCount), "s/GB")
+        show("mirror/follower", copier.cpuNanoseconds / max(follower.cpuNanoseconds, 1), "times")
+        show("median lag", median(of: lags), "ms")
+        show("greatest lag", lags.max(), "ms")
+        show("CPU with \(idleCount) idle partitions", idle[.coreShare], "% of a core")
     }
 
-    private func mirror(_ topic: String) throws {
+    /// Makes a topic and its mirror.
+    private func mirror(_ topic: String, partitionCount: Int) throws {
+        try source.makeTopic(topic, partitionCount: partitionCount)
         var request = ManageMirrorRequest(operation: MirrorOperation.create.rawValue, name: topic)
         request.options = [
-            .init(name: "source", value: "127.0.0.1:\(load.cluster.port(of: 0))"),
-            .init(name: "topics", value: topic),
+            .init(name: "source", value: source.address(of: 0)), .init(name: "topics", value: topic),
         ]
         if let message = try target.ask(0, request, version: 0).errorMessage {
             throw BenchmarkError.broker(message)
@@ -77,32 +66,30 @@ struct MirrorCostCommand {
         }
     }
 
-    /// The lag is the time from the last acknowledgement until consumers of the target can read that record.
-    private func produceRound() throws -> (byteCount: UInt64, lag: UInt64) {
-        let count = max(1, options.durationNanoseconds / Self.roundCount / batchNanoseconds)
-        let sample = try load.produce(Int(count), inFlight: options.inFlight, interval: batchNanoseconds)
-        let start = dmq_nanoseconds()
-        let end = try highWatermark(load.cluster)
-        try target.wait(for: "the last record") { try highWatermark(target) == end }
-        return (sample.byteCount, dmq_nanoseconds() - start)
-    }
-
-    private func highWatermark(_ cluster: TestedCluster) throws -> Offset? {
-        let request = ListOffsetsRequest(
-            replicaID: -1, topics: [.init(name: ClusterLoad.topic, partitions: [.init(timestamp: -1)])])
-        return try cluster.ask(0, request, version: 7).topics.first?.partitions.first?.offset
-    }
-
-    private func show(_ name: String, _ value: Double, _ unit: String) {
-        guard options.suite.writesJSON else {
-            return print("\(name): \(DecimalText.format(value, fractionDigits: 2)) \(unit)")
+    /// A lag is the time until consumers of the target can read what those of the source can read now.
+    private func measureLags() throws -> [Double] {
+        func end(_ cluster: TestedCluster) throws -> Offset {
+            try cluster.highWatermarks(of: TestedCluster.topic, [0], at: 0).first.flatMap(\.self) ?? .zero
         }
-        var json = JSONText()
-        json.object { json in
+        let usualPause = exchange(&target.pauseNanoseconds, with: 500_000)
+        defer { target.pauseNanoseconds = usualPause }
+        let (start, step) = (dmq_nanoseconds(), options.durationNanoseconds / (Self.lagCount + 1))
+        return try (1...Self.lagCount).map { number in
+            let (due, now) = (start + number * step, dmq_nanoseconds())
+            if due > now { dmq_nap(due - now) }
+            let wanted = try end(source)
+            return try milliseconds { try target.wait(for: "the mirror") { try end(target) >= wanted } }
+        }
+    }
+
+    private func show(_ name: String, _ value: Double?, _ unit: String) {
+        guard options.suite.writesJSON else {
+            return print("\(name): \(DecimalText.format(value ?? 0, fractionDigits: 2)) \(unit)")
+        }
+        printJSON { json in
             json.field("metric", name)
-            json.field("value", value)
+            json.field("value", value ?? 0)
             json.field("unit", unit)
         }
-        print(json.text)
     }
 }

@@ -10,25 +10,20 @@ struct IdleFetchCommand {
 
     func run() throws {
         let (partitionCount, requestCount) = options.suite.isSmoke ? (20, 50) : (1000, 5000)
-        let directory = try WorkDirectory(in: options.suite.directory)
-        let server = try TestedServer(.dmq, options, in: try directory.makeDirectory("data"))
-        let topic = "benchmark-idle-fetches"
-        try server.makeTopic(topic, partitionCount: partitionCount)
+        let server = try options.nodes().start()
         let requests = try RequestSeries(
-            topic, partitionCount: partitionCount, valueByteCount: 100, recordCount: 1, port: server.port)
+            "benchmark-idle-fetches", partitionCount: partitionCount, valueByteCount: 100, recordCount: 1,
+            on: server)
         func microseconds(_ request: () throws -> Void) throws -> Double {
             // The first record of a partition opens its files.
             for _ in 0..<partitionCount { try request() }
-            let sample = try Sample.measured(.child(server.child)) { _ in
-                for _ in 0..<requestCount { try request() }
-            }
-            return Double(sample.userNanoseconds + sample.systemNanoseconds) / 1000 / Double(requestCount)
+            let sample = try server.measured { _ in for _ in 0..<requestCount { try request() } }
+            return sample.cpuNanoseconds / 1000 / Double(requestCount)
         }
         let without = try microseconds(requests.follow)
         let within = try microseconds(requests.followInSession)
         let produce = try microseconds(requests.produceToNext)
-        try server.stop()
-        withExtendedLifetime(directory) {}
+        try server.stop(0)
         show([
             ("produce and fetch without a session, µs", "withoutSessionMicroseconds", without),
             ("produce and fetch in a session, µs", "inSessionMicroseconds", within),
@@ -40,9 +35,7 @@ struct IdleFetchCommand {
 
     private func show(_ rows: [(title: String, key: String, value: Double)]) {
         if options.suite.writesJSON {
-            var json = JSONText()
-            json.object { json in for row in rows { json.field(row.key, row.value) } }
-            return print(json.text)
+            return printJSON { json in for row in rows { json.field(row.key, row.value) } }
         }
         var table = TextTable(columns: [("CPU time for a record", .left), ("value", .right)])
         for row in rows { table.append([row.title, DecimalText.format(row.value, fractionDigits: 1)]) }

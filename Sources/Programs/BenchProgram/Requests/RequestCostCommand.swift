@@ -1,10 +1,11 @@
+import CBaseline
 internal import CommandLineKit
 import SystemIO
 internal import TextFormats
 
 /// `dmq-bench broker requests`: what a request costs the server in user space. Other load on the machine
 /// changes only the share of the server's timers.
-struct RequestCostCommand {
+final class RequestCostCommand {
     private struct Shape {
         let name: String
         let valueByteCount: Int
@@ -30,17 +31,35 @@ struct RequestCostCommand {
     private static let cheapestFactor = 10
     private static let repetitionCount = 5
 
+    /// One lane, so that no work is handed from one to another by chance; and epoll, because valgrind does
+    /// not know all of io_uring. Plans of the balancer, probes of the disk and samples for the console's
+    /// charts would count as requests' work.
+    private static let settings = [
+        "dmq.lanes=1", "dmq.io.back.end=epoll", "dmq.log.level=error", "dmq.balancer.enable=false",
+        "dmq.disk.timeout.ms=3600000", "dmq.http.enabled=false",
+    ]
+    /// Periodic work that visits all partitions. On a slow machine it would begin during the run, and count
+    /// towards the requests of that moment.
+    private static let postponedIntervals = [
+        "log.flush.offset.checkpoint.interval.ms", "log.flush.start.offset.checkpoint.interval.ms",
+        "replica.high.watermark.checkpoint.interval.ms", "log.retention.check.interval.ms",
+        "leader.imbalance.check.interval.seconds",
+    ]
+
     private let options: BrokerOptions
     private let requestCount: Int
+    private let server: TestedCluster
+    private var profileCount = 0
 
-    init(_ options: BrokerOptions) {
+    init(_ options: BrokerOptions) throws {
         self.options = options
         requestCount = options.suite.isSmoke ? 200 : 500
+        var plan = options.nodes(.profiled)
+        plan.settings = Self.settings + Self.postponedIntervals.map { "\($0)=86400000" } + plan.settings
+        server = try plan.start()
     }
 
     func run() throws {
-        let directory = try WorkDirectory(in: options.suite.directory)
-        let server = try ProfiledServer(options, directory)
         var table = TextTable(columns: [
             ("request", .left), ("batch", .left), ("partitions", .right), ("instructions", .right),
             ("allocations", .right), ("retains, releases", .right), ("access checks", .right),
@@ -49,10 +68,9 @@ struct RequestCostCommand {
             for shape in Self.shapes {
                 // Longer than the 15 bytes that a string holds without an allocation, as most names are.
                 let topic = "benchmark-requests-\(partitionCount)-\(shape.recordCount)"
-                try server.makeTopic(topic, partitionCount: partitionCount, options)
                 let requests = try RequestSeries(
                     topic, partitionCount: partitionCount, valueByteCount: shape.valueByteCount,
-                    recordCount: shape.recordCount, port: server.port)
+                    recordCount: shape.recordCount, on: server)
                 var kinds: [(name: String, request: () throws -> Void)] = [
                     ("produce", requests.produce), ("fetch", requests.fetch),
                 ]
@@ -62,8 +80,12 @@ struct RequestCostCommand {
                 let isCheapest = shape.recordCount == 1 && partitionCount == 1
                 let count = requestCount * (isCheapest ? Self.cheapestFactor : 1)
                 for (name, request) in kinds {
-                    try server.pinRecords(of: topic, partitionCount: partitionCount)
-                    let series = try measure(server, count: count, request)
+                    // Some kernels evict idle pages within seconds, and after one load from the disk the
+                    // server verifies the rest of that segment.
+                    for path in try server.segmentPaths(of: topic, partitionCount: partitionCount) {
+                        dmq_pin_file(path)
+                    }
+                    let series = try measure(count: count, request)
                     show(name, shape.name, partitionCount, series, &table)
                 }
             }
@@ -74,12 +96,11 @@ struct RequestCostCommand {
     /// A sample of the load, or the growth of the journal, allocates in a burst, and the slower the machine
     /// is, the more bursts fall into a series. So a series that allocates is followed by shorter ones, and
     /// the cheapest counts. What the requests themselves allocate is in all of them.
-    private func measure(_ server: ProfiledServer, count: Int, _ request: () throws -> Void) throws -> Series
-    {
+    private func measure(count: Int, _ request: () throws -> Void) throws -> Series {
         func series(of count: Int) throws -> Series {
             let start = SystemClock().monotonicNanoseconds()
             for _ in 0..<count { try request() }
-            let cost = try server.takeProfile()
+            let cost = try takeProfile()
             return Series(cost: cost, count: count, nanoseconds: SystemClock().monotonicNanoseconds() - start)
         }
         _ = try series(of: Self.warmUpCount)
@@ -94,14 +115,22 @@ struct RequestCostCommand {
         return best
     }
 
+    /// What the server did since this was called last.
+    private func takeProfile() throws -> CallProfile {
+        // It reports what it does on the standard error.
+        let dump = "callgrind_control --dump \(server.children[0].pid) 2>/dev/null"
+        try ChildProcess.run(["sh", "-c", dump])
+        profileCount += 1
+        return CallProfile(parsing: try server.directory.read("\(server.profilePath).\(profileCount)"))
+    }
+
     private func show(
         _ kind: String, _ batch: String, _ partitionCount: Int, _ series: Series, _ table: inout TextTable
     ) {
         let cost = series.cost
         func each(_ count: Int) -> Double { Double(count) / Double(series.count) }
         if options.suite.writesJSON {
-            var json = JSONText()
-            json.object { json in
+            return printJSON { json in
                 json.field("request", kind)
                 json.field("batch", batch)
                 json.field("partitions", partitionCount)
@@ -112,7 +141,6 @@ struct RequestCostCommand {
                 // The counts include what the server's timers did in this time.
                 json.field("nanoseconds", each(Int(series.nanoseconds)))
             }
-            return print(json.text)
         }
         table.append(
             [kind, batch, "\(partitionCount)", DecimalText.grouped(Int64(each(cost.instructions)))]

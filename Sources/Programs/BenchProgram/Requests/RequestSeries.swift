@@ -1,7 +1,6 @@
 internal import Base
 import KafkaProtocol
 import RecordFormat
-import SystemIO
 
 /// The same requests again and again, as a producer and a consumer of one topic send them.
 final class RequestSeries {
@@ -21,18 +20,20 @@ final class RequestSeries {
     private static let produceVersion: Int16 = 9
     private static let fetchVersion: Int16 = 12
 
+    /// Creates the topic.
     init(
-        _ topic: String, partitionCount: Int, valueByteCount: Int, recordCount: Int, port: Int32
+        _ topic: String, partitionCount: Int, valueByteCount: Int, recordCount: Int, on node: TestedCluster
     ) throws {
-        producer = try BlockingConnection(port: port, clientID: "dmq-bench-producer")
-        consumer = try BlockingConnection(port: port, clientID: "dmq-bench-consumer")
+        try node.makeTopic(topic, partitionCount: partitionCount)
+        try node.awaitOpenLogs(of: topic, partitionCount: partitionCount)
+        producer = try BlockingConnection(port: node.port(of: 0), clientID: "dmq-bench-producer")
+        consumer = try BlockingConnection(port: node.port(of: 0), clientID: "dmq-bench-consumer")
         self.topic = topic
         self.recordCount = recordCount
         fetchOffsets = Array(repeating: .zero, count: partitionCount)
         endOffsets = fetchOffsets
         batches = try ProducerTraffic(
-            valueByteCount: valueByteCount, recordsPerBatch: recordCount, codec: .none, count: partitionCount,
-            now: Timestamp(SystemClock().wallClockMilliseconds())
+            valueByteCount: valueByteCount, recordsPerBatch: recordCount, count: partitionCount
         ).batches
     }
 

@@ -57,7 +57,7 @@ final class MemberLoad: ScaleLoad {
     init(count: Int) { self.count = count }
 
     func create(in cluster: TestedCluster) throws {
-        try cluster.makeTopic(GroupCrowd.topic, partitionCount: count)
+        try cluster.makeTopic(partitionCount: count)
         crowd = try ConsumerCrowd(port: cluster.port(of: try victim(in: cluster)), memberCount: count)
         try crowd?.join()
         try crowd?.commit()

@@ -126,9 +126,7 @@ struct LogLoad: ScaleLoad {
         }
         try cluster.wait(for: "the deletion of the logs") {
             try (0..<cluster.count).allSatisfy { node in
-                try PosixFileSystem().contents(ofDirectory: cluster.dataPath(of: node)).allSatisfy {
-                    !$0.name.hasPrefix(Self.prefix) || $0.name.hasSuffix("-delete")
-                }
+                try cluster.logPaths(of: node, prefix: Self.prefix).allSatisfy { $0.hasSuffix("-delete") }
             }
         }
     }

@@ -1,4 +1,3 @@
-import CBaseline
 internal import CommandLineKit
 import LogStorage
 import SystemIO
@@ -35,26 +34,24 @@ struct ScaleCommand {
 
     private let dimensions: [ScaleDimension]
     private let sizes: [Int]
-    private var options = BrokerOptions()
+    private let plan: ClusterPlan
 
     init(_ command: ParsedCommand) {
         let chosen = command.texts("dimension").compactMap { ScaleDimension(rawValue: $0) }
         dimensions = chosen.isEmpty ? ScaleDimension.allCases : chosen
         sizes = command.texts("size").compactMap { Int($0) }
-        options.durability = .synced
-        if let path = command.textIfGiven("server") { options.server = path }
-        options.settings = command.texts("set")
-        options.suite.directory = command.text("directory")
+        plan = ClusterPlan(
+            nodeCount: 3, server: command.textIfGiven("server") ?? ClusterPlan.neighbour,
+            settings: command.texts("set"), directory: command.text("directory"))
     }
 
     func run() throws {
         _ = try OpenFileLimit.raise()
-        let directory = try WorkDirectory(in: options.suite.directory)
         for dimension in dimensions {
             var totals: [ScaleFigures] = []
             for size in sizes.isEmpty ? [dimension.size / 10, dimension.size] : sizes {
                 print("\(size) \(dimension.rawValue)\n\(ScaleFigures.heading)")
-                totals.append(try ScaleRun(dimension.load(size: size), options, directory).run())
+                totals.append(try ScaleRun(dimension.load(size: size), plan).run())
             }
             for (small, large) in zip(totals, totals.dropFirst()) {
                 print("\(dimension.rawValue): \(large.growth(since: small))\n")

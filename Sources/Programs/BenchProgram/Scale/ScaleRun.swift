@@ -4,7 +4,6 @@ import KafkaProtocol
 /// Takes a new cluster through the steps of `dmq-bench scale` at one size.
 final class ScaleRun {
     private let load: any ScaleLoad
-    private let program: String
     private let cluster: TestedCluster
     private let bystander: Bystander
     private var total = ScaleFigures()
@@ -12,12 +11,11 @@ final class ScaleRun {
     private var metrics: [Int: MetricsPage] = [:]
     private var term = 0.0
 
-    init(_ load: any ScaleLoad, _ options: BrokerOptions, _ directory: WorkDirectory) throws {
+    init(_ load: any ScaleLoad, _ plan: ClusterPlan) throws {
         self.load = load
-        program = options.server
-        var options = options
-        options.settings += load.settings
-        cluster = try TestedCluster(nodeCount: 3, options, directory, named: "scale")
+        var plan = plan
+        plan.settings += load.settings
+        cluster = try plan.start()
         // The questions are large, and their cost counts.
         (cluster.timeoutNanoseconds, cluster.pauseNanoseconds) = (600_000_000_000, 500_000_000)
         bystander = try Bystander(of: cluster)
@@ -51,11 +49,7 @@ final class ScaleRun {
     }
 
     private func run(_ command: [String]) throws {
-        let arguments = [program] + command + ["-b", "127.0.0.1:\(cluster.port(of: 0))"]
-        let status = dmq_child_wait(try TestedServer.start(arguments))
-        guard status == 0 else {
-            throw BenchmarkError.broker("dmq \(command.joined(separator: " ")): status \(status)")
-        }
+        try ChildProcess.run([cluster.plan.server] + command + ["-b", cluster.address(of: 0)])
     }
 
     private func awaitLoad() throws {
@@ -90,11 +84,7 @@ final class ScaleRun {
 
     /// Includes the nodes and commands that have ended.
     private var cpuNanoseconds: UInt64 {
-        cluster.children.reduce(dmq_ended_children_time()) { sum, child in
-            var time = dmq_processor_time()
-            _ = dmq_child_time(child, &time)
-            return sum + time.total
-        }
+        cluster.children.reduce(dmq_ended_children_time()) { $0 + $1.processorTime.total }
     }
 
     /// What the nodes hold, and what they have counted since the last call.
@@ -111,9 +101,9 @@ final class ScaleRun {
             term = max(term, page.sum("dmq_raft_term"))
             all.add(
                 ScaleFigures(
-                    memoryByteCount: Double(dmq_child_anonymous_memory(child)),
-                    descriptorCount: Double(dmq_child_descriptors(child)),
-                    mappingCount: Double(dmq_child_mappings(child)),
+                    memoryByteCount: Double(child.anonymousByteCount),
+                    descriptorCount: Double(child.descriptorCount),
+                    mappingCount: Double(child.mappingCount),
                     turnSeconds: page.values("dmq_lane_longest_turn_seconds").max() ?? 0,
                     longTurnCount: growth("dmq_lane_long_turns_total"),
                     shrinkCount: growth("dmq_isr_shrinks_total")))

@@ -51,7 +51,7 @@ extension TestedCluster {
     /// The same from each running node.
     func demandOfAll<Request: RequestMessage>(_ request: Request, version: Int16) throws -> [Request.Response]
     where Request.Response: CodedResponse {
-        try (0..<count).filter { child(of: $0) != nil }.map { try demand(of: $0, request, version: version) }
+        try runningNodes.map { try demand(of: $0, request, version: version) }
     }
 
     func create(_ topics: [CreateTopicsRequest.CreatableTopic]) throws {

@@ -1,134 +1,87 @@
-import Base
 import KafkaProtocol
 import LogStorage
 import RecordFormat
-internal import TextFormats
 
-/// What one small batch costs, summed over the nodes of a cluster. Each run has nodes of its own.
-final class SmallBatchBenchmark: BrokerBenchmark, Benchmark {
-    private var load: SmallBatchOptions { options.smallBatches }
-
-    var title: String { "broker, small batches" }
-
-    var baselineName: String { load.sides[0].name }
-
-    var settings: [(name: String, value: String)] {
-        [
+extension Benchmark {
+    /// What one small batch costs, summed over the nodes of a cluster. Each run has nodes of its own.
+    static func smallBatches(_ options: BrokerOptions) -> Benchmark {
+        let load = options.smallBatches
+        let settings: [Setting] = [
             ("nodes", "\(load.nodeCount)"), ("partitions", "\(load.partitionCount)"),
             ("lanes", options.keyed.laneCount.map { "\($0)" } ?? "default"),
             ("rate", options.keyed.rate.map { "\($0)" } ?? "unlimited"),
             ("producers", "\(load.producerCount)"), ("in flight", "\(options.inFlight)"),
-            ("batches per request", "\(load.batchesPerRequest)"),
-            ("record", ByteCountText.format(Int64(load.recordByteCount))),
+            ("batches per request", "\(load.batchesPerRequest)"), ("record", load.recordByteCount.asBytes),
             ("idempotent", "\(load.isIdempotent)"), ("consumers", "\(options.keyed.consumerCount)"),
-            ("run", DurationText.format(nanoseconds: options.durationNanoseconds)),
-        ] + options.settings.map { ("set", $0) }
-    }
-
-    var metrics: [Metric] {
+        ]
         let costs: [Metric] = [
             Metric("batches", "1/s", isBetterHigh: true, Metric.operations.value), .delivered, .timePerBatch,
-            Self.perBatch("CPU per batch, user", "us") { Double($0.userNanoseconds) / 1000 },
-            Self.perBatch("CPU per batch, kernel", "us") { Double($0.systemNanoseconds) / 1000 },
-            Self.perBatch("reads and writes", "per batch") {
-                $0.kernelCounts.readsAndWrites.map { Double($0) }
-            },
-            Self.perBatch("packets", "per batch") { $0.kernelCounts.packets.map { Double($0) } },
+            Metric("CPU per batch, user", "us") { $0.perOperation(Double($0.userNanoseconds) / 1000) },
+            Metric("CPU per batch, kernel", "us") { $0.perOperation(Double($0.systemNanoseconds) / 1000) },
+            SmallBatchProducers.readsAndWrites, SmallBatchProducers.packets,
         ]
-        let latencies = Metric.latencies("acknowledged") { $0.operationLatency }
-        return costs + latencies.prefix(2) + [.brokerCoreShare, .clientCoreShare]
+        return Benchmark(
+            title: "broker, small batches", baselineName: load.sides[0].name,
+            settings: settings + options.shown(.runTime, .set),
+            metrics: costs + Metric.acknowledged[...1] + [.brokerCoreShare, .clientCoreShare]
+        ) {
+            var sides = Sides(nil, beside: load.sides[0]) { try SmallBatchRun($0, options).measure() }
+            sides.references = load.sides.dropFirst().map { side in
+                Reference(name: side.name) { try SmallBatchRun(side, options).measure() }
+            }
+            return sides
+        }
     }
+}
 
-    private static func perBatch(
-        _ name: String, _ unit: String, _ total: @escaping @Sendable (Sample) -> Double?
-    ) -> Metric {
-        Metric(name, unit) { sample in total(sample).map { $0 / Double(max(1, sample.operationCount)) } }
-    }
+private struct SmallBatchRun {
+    private let options: BrokerOptions
+    private let cluster: TestedCluster
+    private var warmUp: Duration
 
-    var references: [Reference] {
-        load.sides.dropFirst().map { side in Reference(name: side.name) { [self] in try measure(side) } }
-    }
-
-    func prepare() throws {}
-
-    func run() throws -> Sample { try measureBrokers(.synced) }
-
-    func runBaseline() throws -> Sample { try measure(load.sides[0]) }
-
-    func finish() throws {}
-
-    private func measure(_ side: SmallBatchOptions.Side) throws -> Sample {
+    /// - Parameter side: nil for dmq, synced.
+    init(_ side: SmallBatchOptions.Side?, _ options: BrokerOptions) throws {
+        (self.options, warmUp) = (options, options.warmUp)
+        var plan = options.with(\.durability, .synced).nodes(count: options.smallBatches.nodeCount)
+        plan.settings += options.keyed.laneSettings
         switch side {
-        case .bare: try measureBareNodes()
-        case .pageCache: try measureBrokers(.pageCache)
-        case .other: try measureBrokers(.synced, server: options.keyed.baselineServer)
-        case .kafka: try measureBrokers(.pageCache, kafka: options.keyed.kafka)
-        }
-    }
-
-    /// The bare nodes ignore producer IDs, and serve no consumers.
-    private func measureBareNodes() throws -> Sample {
-        let cluster = try BareCluster(
-            nodeCount: load.nodeCount, partitionCount: load.partitionCount, directory)
-        defer { withExtendedLifetime(cluster) {} }
-        let producers = try SmallBatchProducers(options, ports: cluster.ports) { ProducerID(0) }
-        _ = try producers.produce(for: options.warmUp, nodes: cluster.children)
-        return try producers.produce(for: options.duration, nodes: cluster.children)
-    }
-
-    private func measureBrokers(
-        _ durability: AckDurability, server: String? = nil, kafka: KafkaInstallation? = nil
-    ) throws -> Sample {
-        var options = options
-        options.server = server ?? options.server
-        options.durability = durability
-        if let count = options.keyed.laneCount { options.settings.append("dmq.lanes=\(count)") }
-        if kafka != nil, !options.suite.isSmoke {
+        case nil: break
+        case .bare: plan.program = .bare(partitionCount: options.smallBatches.partitionCount)
+        case .pageCache: plan.durability = .pageCache
+        case .other: plan.server = options.keyed.baselineServer ?? plan.server
+        case .kafka:
+            plan.program = options.keyed.kafka.map { .kafka($0) } ?? plan.program
             // The compilers of all nodes share the cores.
-            options.warmUp = max(options.warmUp, KafkaInstallation.warmUp * load.nodeCount)
+            if !options.suite.isSmoke { warmUp = max(warmUp, KafkaInstallation.warmUp * plan.nodeCount) }
         }
-        let cluster = try TestedCluster(
-            nodeCount: load.nodeCount, options, directory, named: "small-batches", kafka: kafka)
-        defer { withExtendedLifetime(cluster) {} }
-        try cluster.makeTopic(ClusterLoad.topic, partitionCount: load.partitionCount)
-        try awaitOpenLogs(in: cluster)
-        let group = try joinGroup(in: cluster)
-        let producers = try SmallBatchProducers(options, ports: (0..<cluster.count).map(cluster.port)) {
-            try newProducerID(in: cluster)
+        cluster = try plan.start()
+    }
+
+    func measure() throws -> Sample {
+        // The bare nodes have their topic, ignore producer IDs, and serve no consumers.
+        if case .bare = cluster.plan.program {
+            let producers = try SmallBatchProducers(options, cluster) { ProducerID(0) }
+            _ = try producers.produce(for: warmUp)
+            return try producers.produce(for: options.duration)
         }
-        let warmUpCount = try producers.produce(for: options.warmUp, nodes: cluster.children).operationCount
+        let (partitionCount, memberCount) = (options.smallBatches.partitionCount, options.keyed.consumerCount)
+        try cluster.makeTopic(partitionCount: partitionCount)
+        try cluster.awaitOpenLogs(partitionCount: partitionCount)
+        let group =
+            memberCount == 0
+            ? nil : try TailingGroup(memberCount: memberCount, partitionCount: partitionCount, cluster)
+        let producers = try SmallBatchProducers(options, cluster, nextProducerID: newProducerID)
+        let warmUpCount = try producers.produce(for: warmUp).operationCount
         try group?.awaitRecords(warmUpCount)
-        var sample = try producers.produce(for: options.duration, nodes: cluster.children)
+        var sample = try producers.produce(for: options.duration)
         if let group {
-            sample.deliveredRecordCount = group.recordCount - warmUpCount
+            sample[.delivered] = sample.perSecond(group.recordCount - warmUpCount)
             try group.awaitRecords(warmUpCount + sample.operationCount)
         }
         return sample
     }
 
-    /// The metadata can name a leader before it has opened its log, and the producers do not retry.
-    private func awaitOpenLogs(in cluster: TestedCluster) throws {
-        for node in 0..<cluster.count {
-            let partitions = stride(from: node, to: load.partitionCount, by: cluster.count).map {
-                ListOffsetsRequest.ListOffsetsPartition(partitionIndex: Int32($0), timestamp: -1)
-            }
-            let request = ListOffsetsRequest(
-                replicaID: -1, topics: [.init(name: ClusterLoad.topic, partitions: partitions)])
-            try cluster.wait(for: "the leaders to open their logs") {
-                let response = try cluster.ask(node, request, version: 2)
-                return response.topics.flatMap(\.partitions).allSatisfy { $0.errorCode == .none }
-            }
-        }
-    }
-
-    private func joinGroup(in cluster: TestedCluster) throws -> TailingGroup? {
-        guard options.keyed.consumerCount > 0 else { return nil }
-        return try TailingGroup(
-            memberCount: options.keyed.consumerCount, topic: ClusterLoad.topic,
-            partitionCount: load.partitionCount, cluster)
-    }
-
-    private func newProducerID(in cluster: TestedCluster) throws -> ProducerID {
+    private func newProducerID() throws -> ProducerID {
         var response = InitProducerIDResponse()
         try cluster.wait(for: "a producer ID") {
             response = try cluster.ask(0, InitProducerIDRequest(transactionalID: nil), version: 1)

@@ -16,13 +16,12 @@ final class TailingGroup {
     private var members: [(client: Client, consumer: GroupConsumer, reader: Task<Void, Never>)] = []
 
     /// Returns once the members share all partitions.
-    init(memberCount: Int, topic: String, partitionCount: Int, _ cluster: TestedCluster) throws {
+    init(memberCount: Int, partitionCount: Int, _ cluster: TestedCluster) throws {
         self.cluster = cluster
-        var group = GroupConsumerConfiguration(groupID: "tail", topics: [topic])
+        var group = GroupConsumerConfiguration(groupID: "tail", topics: [TestedCluster.topic])
         group.start = .earliest
         for _ in 0..<memberCount {
-            let client = try Client(
-                ClientConfiguration(bootstrapServers: ["127.0.0.1:\(cluster.port(of: 0))"]))
+            let client = try Client(ClientConfiguration(bootstrapServers: [cluster.address(of: 0)]))
             let consumer = try GroupConsumer(client, group)
             let reader = Task.detached { [state] in await TailingGroup.read(consumer, state) }
             members.append((client, consumer, reader))
@@ -34,14 +33,14 @@ final class TailingGroup {
     }
 
     deinit {
-        try? BlockingTraffic.wait(for: { [members] in
+        try? blocking { [members] in
             for member in members { member.reader.cancel() }
             for member in members {
                 await member.reader.value
                 try? await member.consumer.close()
                 await member.client.close()
             }
-        })
+        }
     }
 
     var recordCount: UInt64 { UInt64(state.withLock { $0.positions.values.reduce(0, +) }) }

@@ -38,139 +38,108 @@ struct TLSCommand {
 
     private let seconds: UInt64
     private let isJSON: Bool
-    private let directory: WorkDirectory
-    private let server: MeasuredTLSServer
+    private let server: TestedCluster
+    private let clients: Handshakes
 
-    static func run(_ arguments: [String]) async throws -> Int32 {
-        switch try CommandLineParser(description).parse(arguments) {
-        case .help(let text): print(text, terminator: "")
-        case .run(let command):
-            try Suite.touchMemory(byteCount: Int(command.byteCount("touch-bytes")))
-            let directory = try WorkDirectory(in: command.text("directory"))
-            let server = try MeasuredTLSServer(
-                command.textIfGiven("server") ?? BrokerOptions().server, in: directory)
-            let nanoseconds = command.duration("duration").nanoseconds
-            try await TLSCommand(
-                seconds: max(1, nanoseconds / 1_000_000_000), isJSON: command.flag("json"),
-                directory: directory, server: server
-            ).measure()
-        }
-        return 0
+    init(_ command: ParsedCommand) throws {
+        try Suite.touchMemory(byteCount: Int(command.byteCount("touch-bytes")))
+        seconds = max(1, command.duration("duration").nanoseconds / 1_000_000_000)
+        isJSON = command.flag("json")
+        server = try ClusterPlan(
+            server: command.textIfGiven("server") ?? ClusterPlan.neighbour, durability: .pageCache,
+            hasTLS: true, directory: command.text("directory")
+        ).start()
+        clients = try Handshakes(with: server)
     }
 
-    private func measure() async throws {
+    func run() async throws {
         for kind in [TrafficKind.produce, .consume] {
             for isSecure in [false, true] { try await measure(kind, isSecure: isSecure) }
         }
-        let session = try server.handshake()
+        let session = try clients.handshake()
         let cipher = session.summary.contains("AES_128") ? "aes-128-gcm" : "aes-256-gcm"
         if let speed = try encryptionSpeed(cipher) {
             show("openssl speed \(cipher)", [("MB/s", speed)])
         }
-        try await measureReconnects()
+        try measureReconnects()
         try measureHandshakes(session.summary, group: session.groupName)
     }
 
     /// The latency of a producer while many other clients connect.
-    private func measureReconnects() async throws {
+    private func measureReconnects() throws {
         let arguments = [
-            "--bootstrap", server.plainAddress, "--topic", "beside", "--rate", "1000", "--linger", "0s",
-            "--duration", "\(seconds)s", "--warm-up", "0s",
+            "--topic", "beside", "--rate", "1000", "--linger", "0s", "--duration", "\(seconds)s",
+            "--warm-up", "0s",
         ]
-        let (server, failure) = (server, Locked<(any Error)?>(nil))
-        let clients = try JoinableThread(name: "reconnects") {
+        let load = try TrafficOptions(.produce, arguments: server.access(isSecure: false) + arguments)
+        let sample = try GeneratedLoad.measure(load, on: server) {
             dmq_nap(200_000_000)
-            do { try server.reconnect(clientCount: Self.reconnectCount) } catch {
-                failure.withLock { $0 = error }
-            }
+            try clients.reconnect(clientCount: Self.reconnectCount)
         }
-        let result = try await TrafficOptions(.produce, arguments: arguments).makeRun().run()
-        clients.join()
-        if let error = failure.withLock({ $0 }) { throw error }
         show(
             "a producer beside \(Self.reconnectCount) new connections",
-            [("ms at p99", Double(result.measurement.written?.latency.percentile(99) ?? 0) / 1e6)])
+            [("ms at p99", Double(sample.operationLatency.percentile(99)) / 1e6)])
     }
 
     /// One producer or consumer of 1 KiB records.
     private func measure(_ kind: TrafficKind, isSecure: Bool) async throws {
-        let topic = isSecure ? "secure" : "plain"
-        var arguments = [
-            "--bootstrap", isSecure ? server.secureAddress : server.plainAddress, "--topic", topic,
-            "--broker-pid", "\(server.pid)", "--duration", "\(seconds)s",
-        ]
-        if isSecure {
-            arguments += ["-X", "security.protocol=SSL", "-X", "ssl.ca.location=\(server.authorityPath)"]
-        }
+        let arguments =
+            server.access(isSecure: isSecure) + [
+                "--topic", isSecure ? "secure" : "plain", "--duration", "\(seconds)s",
+                "--broker-pid", "\(server.children[0].pid)",
+            ]
         let result = try await TrafficOptions(kind, arguments: arguments).makeRun().run()
         guard result.fault == nil, let flow = result.measurement.written ?? result.measurement.read else {
             throw BenchmarkError.wrongResult(result.fault ?? "nothing was measured")
         }
-        let gigabytes = Double(flow.byteCount) / 1e9
+        let cost = (result.measurement.broker?.total ?? 0) * 1e9 / Double(max(flow.byteCount, 1))
         show(
             "\(kind.rawValue), \(isSecure ? "TLS" : "plain text")",
-            [
-                ("MB/s", flow.megabytesPerSecond),
-                (
-                    "s/GB of the broker's CPU time",
-                    (result.measurement.broker?.total ?? 0) / max(gigabytes, 1e-9)
-                ),
-            ])
+            [("MB/s", flow.megabytesPerSecond), ("s/GB of the broker's CPU time", cost)])
     }
 
     /// What OpenSSL's own benchmark says; nil where the program is missing.
     private func encryptionSpeed(_ cipher: String) throws -> Double? {
-        let path = "\(directory.path)/speed.txt"
+        let path = "\(server.directory.path)/speed.txt"
         let script =
             "openssl speed -seconds \(seconds) -bytes \(Self.recordByteCount) -evp \(cipher)"
             + " > \(path) 2> /dev/null"
-        guard dmq_child_wait(try TestedServer.start(["/bin/sh", "-c", script])) == 0 else { return nil }
-        let file = try PosixFileSystem().open(path, .read)
-        let byteCount = Int(min(try file.byteCount(), 1 << 16))
-        let buffer = IOBuffer(byteCount: max(byteCount, 1))
-        let count = try file.read(into: buffer, 0..<byteCount, at: 0)
-        let text = String(decoding: (0..<count).map { buffer.byte(at: $0) }, as: UTF8.self)
+        guard try ChildProcess(["/bin/sh", "-c", script]).wait() == 0 else { return nil }
+        let text = try server.directory.read(path)
         // The last line has thousands of bytes a second, as in `AES-256-GCM  3143922.98k`.
         let last = text.split(whereSeparator: \.isWhitespace).last { $0.hasSuffix("k") }
         return last.flatMap { Double($0.dropLast()) }.map { $0 / 1000 }
     }
 
     private func measureHandshakes(_ summary: String, group: String?) throws {
-        let clock = SystemClock()
-        let before = try ProcessorTime.of(pid: server.pid)
-        let start = clock.monotonicNanoseconds()
-        let end = start + seconds * 1_000_000_000
+        let end = dmq_nanoseconds() + seconds * 1_000_000_000
         let counts = Locked((done: 0, failed: 0))
-        let server = server
-        WorkerThreads.forEach(Self.handshakeThreads, threads: Self.handshakeThreads, name: "handshakes") {
-            _ in
-            while clock.monotonicNanoseconds() < end,
-                counts.withLock({ $0.done + $0.failed < Self.handshakeLimit })
-            {
-                let isDone = (try? server.handshake()) != nil
-                counts.withLock { if isDone { $0.done += 1 } else { $0.failed += 1 } }
+        let sample = server.measured { [clients] _ in
+            WorkerThreads.forEach(Self.handshakeThreads, threads: Self.handshakeThreads, name: "handshakes") {
+                _ in
+                while dmq_nanoseconds() < end, counts.withLock({ $0.done + $0.failed < Self.handshakeLimit })
+                {
+                    let isDone = (try? clients.handshake()) != nil
+                    counts.withLock { if isDone { $0.done += 1 } else { $0.failed += 1 } }
+                }
             }
         }
-        let elapsed = Double(clock.monotonicNanoseconds() - start) / 1e9
-        let broker = try ProcessorTime.of(pid: server.pid) - before
         let (done, failed) = counts.withLock { $0 }
         guard failed == 0, done > 0 else { throw BenchmarkError.wrongResult("\(failed) handshakes failed") }
         show(
             "handshakes, \(summary) \(group ?? "")",
             [
-                ("a second", Double(done) / elapsed),
-                ("ms of the broker's CPU time", broker.total * 1000 / Double(done)),
+                ("a second", Double(done) / sample.seconds),
+                ("ms of the broker's CPU time", sample.cpuNanoseconds / 1e6 / Double(done)),
             ])
     }
 
     private func show(_ name: String, _ values: [(unit: String, value: Double)]) {
         if isJSON {
-            var json = JSONText()
-            json.object { json in
+            return printJSON { json in
                 json.field("benchmark", name)
                 for entry in values { json.field(entry.unit, entry.value) }
             }
-            return print(json.text)
         }
         let texts = values.map { "\(DecimalText.format($0.value, significantDigits: 3)) \($0.unit)" }
         print("\(name): \(texts.joined(separator: ", "))")

@@ -32,16 +32,11 @@ struct ClientCommand {
     private let count: Int
     private let recordByteCount: Int
 
-    static func run(_ arguments: [String]) async throws -> Int32 {
-        switch try CommandLineParser(description).parse(arguments) {
-        case .help(let text): print(text, terminator: "")
-        case .run(let command):
-            try await ClientCommand(
-                client: try Client(ClusterAccess.configuration(command)), topic: command.text("topic"),
-                count: command.integer("records"), recordByteCount: command.integer("record-bytes")
-            ).measure(Loop(rawValue: command.text("loop")) ?? .produce, command.integer("batch-bytes"))
-        }
-        return 0
+    static func run(_ command: ParsedCommand) async throws {
+        try await ClientCommand(
+            client: try Client(ClusterAccess.configuration(command)), topic: command.text("topic"),
+            count: command.integer("records"), recordByteCount: command.integer("record-bytes")
+        ).measure(Loop(rawValue: command.text("loop")) ?? .produce, command.integer("batch-bytes"))
     }
 
     private func measure(_ loop: Loop, _ batchByteCount: Int) async throws {
@@ -58,12 +53,10 @@ struct ClientCommand {
         if goodCount != count {
             throw BenchmarkError.wrongResult("\(goodCount) of \(count) records of \(recordByteCount) bytes")
         }
-        var json = JSONText()
-        json.object { json in
+        printJSON { json in
             json.field("recordsPerSecond", Double(count) / seconds)
             json.field("allocations", Int(dmq_process_allocation_count() - allocations))
         }
-        print(json.text)
     }
 
     /// - Returns: the number of acknowledged records.

@@ -28,26 +28,14 @@ struct TopicsCommand {
     private let atOnce: Int
     private let isJSON: Bool
     private let admin: Admin
-    private let client: Client
 
-    static func run(_ arguments: [String]) async throws -> Int32 {
-        switch try CommandLineParser(description).parse(arguments) {
-        case .help(let text): print(text, terminator: "")
-        case .run(let command):
-            let client = try Client(ClusterAccess.configuration(command))
-            let topics = TopicsCommand(
+    static func run(_ command: ParsedCommand) async throws {
+        try await withClient(ClusterAccess.configuration(command)) { client in
+            try await TopicsCommand(
                 count: command.integer("count"), atOnce: command.integer("at-once"),
-                isJSON: command.flag("json"),
-                admin: Admin(client), client: client)
-            do {
-                try await topics.measure()
-                await client.close()
-            } catch {
-                await client.close()
-                throw error
-            }
+                isJSON: command.flag("json"), admin: Admin(client)
+            ).measure()
         }
-        return 0
     }
 
     private func measure() async throws {
@@ -106,8 +94,7 @@ struct TopicsCommand {
     private func show(_ name: String, _ histogram: LatencyHistogram, perSecond: Double) {
         let times = [50.0, 99, 99.9].map { histogram.percentile($0) }
         if isJSON {
-            var json = JSONText()
-            json.object { json in
+            return printJSON { json in
                 json.field("what", name)
                 json.field("count", count)
                 json.field("perSecond", perSecond)
@@ -115,7 +102,6 @@ struct TopicsCommand {
                 json.field("p99Milliseconds", Double(times[1]) / 1e6)
                 json.field("p999Milliseconds", Double(times[2]) / 1e6)
             }
-            return print(json.text)
         }
         let shown = times.map { DurationText.format(nanoseconds: $0) }
         print(

@@ -24,11 +24,8 @@ enum VolumeCommand {
                 + "69 if root, FUSE, loop devices or the file system are missing.",
         ])
 
-    static func run(_ arguments: [String]) throws -> Int32 {
-        var status: Int32 = 0
-        _ = try runTool(description, arguments) {
-            status = dmq_volume_run($0.text("directory"), $0.text("profile"), $0.text("file-system"))
-        }
-        return status
+    /// - Returns: the exit status.
+    static func run(_ command: ParsedCommand) -> Int32 {
+        dmq_volume_run(command.text("directory"), command.text("profile"), command.text("file-system"))
     }
 }
