@@ -35,6 +35,8 @@ def pytest_configure(config):
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # Without a handler the fixtures would not end their brokers.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # Some fixtures are programs too, and import others.
+    os.environ["PYTHONPATH"] = os.pathsep.join(map(str, config.getini("pythonpath")))
     if hasattr(config, "workerinput") or config.option.collectonly:
         return
     if not os.access(config.option.dmq, os.X_OK) and not config.option.help:

@@ -4,16 +4,14 @@ import json
 import re
 import shutil
 import time
-from pathlib import Path
 
 import pytest
 
 from commands import dmq
 from mirror_sites import Site
 from object_stores import BUCKET, QUICK_TIERING, error
+from runbook_entries import RUNBOOK
 from scripts.waiting import wait_for
-
-RUNBOOK = (Path(__file__).resolve().parents[1] / "docs/runbook.md").read_text()
 
 
 @pytest.mark.parametrize("trim", ["--all", "--before-offset 1"])

@@ -29,8 +29,8 @@ LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
 ENDS = ["clean", "killed"]
 # tools/test compares these files with the built modules, through tools/client-interface.
 CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
-EMBEDDED_INTERFACE = ROOT / "SystemTests/embedded-interface.txt"
-LOG_INTERFACE = ROOT / "SystemTests/log-interface.txt"
+EMBEDDED_INTERFACE = ROOT / "SystemTests/compatibility/embedded-interface.txt"
+LOG_INTERFACE = ROOT / "SystemTests/compatibility/log-interface.txt"
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "100000000"}
 

@@ -3,11 +3,11 @@
 import ast
 import re
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from commands import dmq
+from harness import ROOT
 from health_reports import finding
 from runbook_entries import COMMANDS, LOOKS, RUNBOOK, command_of
 
@@ -33,7 +33,7 @@ def scenarios() -> Iterator[tuple[str, set[str]]]:
         found = (node for node in ast.walk(tree) if isinstance(node, ast.Call))
         return [call for call in found if isinstance(call.func, ast.Name) and call.func.id == function]
 
-    sources = [file.read_text() for file in Path(__file__).parent.glob("test_*.py")]
+    sources = [file.read_text() for file in ROOT.glob("SystemTests/*/test_*.py")]
     nodes = (node for source in sources if "following(" in source for node in ast.walk(ast.parse(source)))
     for block in (node for node in nodes if isinstance(node, ast.With)):
         for item in block.items:

@@ -24,7 +24,7 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def follow(system, pages):
     machines = system.new_path("machines")
     lab = [ROOT / "SystemTests/guide/lab", system.dmq.parent, machines]
-    finished = system.run(*lab, sys.executable, "-B", ROOT / "SystemTests/guide_pages.py", *pages)
+    finished = system.run(*lab, sys.executable, "-B", ROOT / "SystemTests/fixtures/guide_pages.py", *pages)
     assert finished.status == 0, finished.output[-3000:]
     # A cluster hides the crash of one node from its clients.
     logs = [*machines.glob("*/*/*.log"), *machines.glob("*/*/dmq-cluster/*.log")]

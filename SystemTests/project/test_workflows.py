@@ -3,6 +3,7 @@
 import re
 import shutil
 import sys
+from pathlib import Path
 
 import pytest
 import yaml
@@ -12,7 +13,7 @@ from harness import ROOT, SCRIPTS
 CHECK = (ROOT / "tools/check").read_text()
 # The commands of each step of tools/check, by its name.
 STEPS = dict(re.findall(r"^step_(\w+)\(\) \{(.*?)\s\}$", CHECK, re.M | re.S))
-MODULES = sorted((ROOT / "SystemTests").glob("*.py"))
+MODULES = sorted(file for file in ROOT.glob("SystemTests/**/*.py") if file.parent != SCRIPTS)
 
 
 def steps_of_workflows():
@@ -52,17 +53,31 @@ def test_every_system_test_is_selected_by_a_workflow(system):
     assert sorted(collect("-m", "") - selected) == []
     # pytest would overlook a test in a file whose name does not begin with test_.
     written = {
-        f"SystemTests/{file.name}::{name}"
+        f"{file.relative_to(ROOT)}::{name}"
         for file in MODULES
         for name in re.findall(r"^def (test_\w+)", file.read_text(), re.M)
     }
     assert sorted(written - {test.partition("[")[0] for test in selected}) == []
 
 
+def test_a_test_file_can_be_named_without_its_folder(system):
+    """tools/test-upgrade does so, with options that only conftest.py knows."""
+    command = ["env", "--unset=PYTHONPATH", "--chdir", ROOT, sys.executable, "-B", "-m", "pytest", "-n", 1]
+    test = test_the_chart_has_the_version_of_dmq.__name__
+    options = [f"--dmq={system.dmq}", f"--basetemp={system.new_path('run')}"]
+    assert "1 passed" in system.run(*command, *options, f"SystemTests/{Path(__file__).name}::{test}").output
+
+
+def test_the_rolling_upgrade_starts_outside_pytest(system):
+    command = ["env", "--unset=PYTHONPATH", sys.executable, "-B", SCRIPTS / "upgrade.py", "--help"]
+    assert system.run(*command).status == 0
+
+
 def test_every_script_has_a_caller():
-    files = [*MODULES, *SCRIPTS.glob("*.py"), *(ROOT / "tools").iterdir()]
+    tools = [file for file in ROOT.glob("tools/**/*") if not file.suffix]
+    files = [*MODULES, *SCRIPTS.glob("*.py"), *tools, *ROOT.glob("Benchmarks/**/*.py")]
     texts = {file: file.read_text() for file in files if file.is_file()}
-    for script in SCRIPTS.glob("*.py"):
+    for script in SCRIPTS.glob("[!_]*.py"):
         use = re.compile(rf'["/]{script.stem}\.py|(from|import) (scripts\.)?{script.stem}\b')
         others = [text for file, text in texts.items() if file != script and script.stem in text]
         assert any(map(use.search, others)), script.name

@@ -181,7 +181,7 @@ def test_a_returning_broker_is_shown_to_a_lister_just_after_its_list(system):
 
 def start_client(system, cluster, name, end):
     if name in PYTHON_CLIENTS:
-        script = ROOT / "SystemTests/steady_clients.py"
+        script = ROOT / "SystemTests/fixtures/steady_clients.py"
         return system.start(name, sys.executable, "-B", script, name, cluster.bootstrap, name, end)
     properties = system.new_path("client.properties")
     properties.write_text(f"bootstrap.servers={cluster.bootstrap}\n")

@@ -4,7 +4,7 @@ import copy
 from dataclasses import dataclass
 from struct import pack, unpack
 
-from kafka_listener import Reader, varint
+from scripts.flexible_encoding import Reader, varint
 from scripts.frames import connect, request, request_on, text_field
 from scripts.waiting import wait_for
 

@@ -5,18 +5,17 @@ import os
 import re
 import struct
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from clusters import http
-from harness import AUTHORIZER, BROKER_SECONDS
+from harness import AUTHORIZER, BROKER_SECONDS, ROOT
 from scripts.frames import request, text_field
 from scripts.ports import free_port
 from scripts.waiting import eventually
 
 # The manual's table is generated from the table of settings.
-TABLE = (Path(__file__).parent.parent / "docs/reference/configuration.md").read_text()
+TABLE = (ROOT / "docs/reference/configuration.md").read_text()
 LOGIN = "listener.name.clients.plain.sasl.jaas.config"
 SETTINGS = [*re.findall(r"^\| `([a-z.]+)` \| \| password \|", TABLE, re.MULTILINE), LOGIN]
 PROPERTIES = [

@@ -51,7 +51,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
         .envelope, .reportLoad, .readReplica, .replicaStream, .readSchemas, .streamsGroupDescribe,
         .describeTraffic, .describeClients,
-        // Without damage. SystemTests/test_damage.py kills a node that has given records up.
+        // Without damage. SystemTests/storage/test_damage.py kills a node that has given records up.
         .scrub,
         // Without set-aside records. SetAsideTests cuts the power after a discard.
         .setAside,

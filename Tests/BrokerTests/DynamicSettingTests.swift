@@ -90,9 +90,9 @@ struct DynamicSettingTests {
     private static let elsewhere = [
         "unclean.leader.election.enable", "leader.replication.throttled.replicas",
         "follower.replication.throttled.replicas", "dmq.balancer.exclude",
-        // See SystemTests/test_protected_topics.py.
+        // See SystemTests/administration/test_protected_topics.py.
         "dmq.protected",
-        // SystemTests/test_schema_registry.py sets these on a running broker.
+        // SystemTests/schemas/test_schema_registry.py sets these on a running broker.
         "confluent.key.schema.validation", "confluent.value.schema.validation",
         "confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
         "dmq.schema.validation.checks", "dmq.schema.validation.action", "dmq.schema.registry.writer",
@@ -109,7 +109,7 @@ struct DynamicSettingTests {
     /// tests of tiered storage, zones, queues, streams groups and deleted topics.
     private static let withTraffic = [
         "dmq.delete.grace.ms",
-        // See SystemTests/test_page_cache.py.
+        // See SystemTests/storage/test_page_cache.py.
         "dmq.page.cache.drop.enable",
         "group.streams.assignment.interval.ms",
         "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
@@ -120,7 +120,7 @@ struct DynamicSettingTests {
         "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
     ]
 
-    /// These need a second cluster; SystemTests/test_mirrors.py changes them while a mirror runs.
+    /// These need a second cluster; SystemTests/backups/test_mirrors.py changes them while a mirror runs.
     private static let mirrorPrefix = "dmq.mirror."
 
     private func onPlainNode(_ settings: [SettingDescriptor]) -> [SettingDescriptor] {
@@ -226,7 +226,7 @@ struct DynamicSettingTests {
             values[first.name] = own
         }
         let dynamic = onPlainNode(SettingTable.brokerSettings).filter { $0.updateMode != .readOnly }
-        // One broker cannot have rules for topics. SystemTests/test_topic_rules.py changes them for all.
+        // One broker cannot have rules for topics. SystemTests/administration/test_topic_rules.py changes them for all.
         #expect(Set(dynamic.map(\.name)) == Set(values.keys).union([BrokerSettings.topicRules.name]))
         let own = "\(node.node.configuration.nodeID)"
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {

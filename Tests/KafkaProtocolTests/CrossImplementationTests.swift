@@ -42,7 +42,7 @@ struct CrossImplementationTests {
         "SnapshotFooterRecord", "SnapshotHeaderRecord", "VotersRecord",
     ]
 
-    /// Kafka 4.4 added a version to these, which kio lacks. SystemTests/test_protocol.py and
+    /// Kafka 4.4 added a version to these, which kio lacks. SystemTests/clients/test_protocol.py and
     /// test_streams_groups.py have their bytes.
     private static let newerThanKio = [
         "ApiVersions", "DeleteGroups", "StreamsGroupDescribe", "StreamsGroupHeartbeat", "TxnOffsetCommit",

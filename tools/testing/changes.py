@@ -93,7 +93,7 @@ def _affected_scripts(files: Sequence[Path]) -> set[Path]:
     found = {file for file in files if file.is_relative_to(SYSTEM_TESTS) and file.suffix == ".py"}
     mentions = _mentions_of(set(files) - found)
     # This test examines all Python files without naming them.
-    examiners = {SYSTEM_TESTS / "test_workflows.py"} if found else set()
+    examiners = {SYSTEM_TESTS / "project/test_workflows.py"} if found else set()
     found |= {script for script in texts if _has_any(mentions, [script])}
     added = set(found)
     while added:

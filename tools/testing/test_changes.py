@@ -25,7 +25,7 @@ class SelectionTests(unittest.TestCase):
 
     def test_a_test_selects_only_its_suite_or_file(self):
         self.assertEqual(selected("Tests/SecurityTests/AddedTests.swift"), {"SecurityTests"})
-        self.assertEqual(selected("SystemTests/test_tls.py"), {"test_tls.py", "test_workflows.py"})
+        self.assertEqual(selected("SystemTests/security/test_tls.py"), {"test_tls.py", "test_workflows.py"})
 
     def test_a_script_selects_its_direct_and_indirect_users(self):
         self.assertIn("test_console.py", selected("SystemTests/scripts/browser.py"))
