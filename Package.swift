@@ -104,8 +104,8 @@ let fuzzerDependencies: [Target.Dependency] = [
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror", "Replication",
 ]
 
-// Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own; tools/fuzz
-// sets the variable and has the same files built as a program for libFuzzer.
+// Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own;
+// tools/long-tests/fuzz sets the variable and has the same files built as a program for libFuzzer.
 let fuzzers: Target =
     Context.environment["DMQ_FUZZ"] == nil
     ? .testTarget(

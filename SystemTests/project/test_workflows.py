@@ -48,7 +48,7 @@ def test_every_system_test_is_selected_by_a_workflow(system):
     markers = ["not release or kafka or karapace or earlier"]
     for step in steps_of_workflows():
         markers += re.findall(r"tools/system-tests --forbid-skips[\\\s]+-m '(.+)'$", STEPS[step], re.M)
-        markers += re.findall(r"tools/guest-tests (\w+)$", STEPS[step], re.M)
+        markers += re.findall(r"tools/long-tests/guest-tests (\w+)$", STEPS[step], re.M)
     selected = collect("-m", " or ".join(f"({each})" for each in markers))
     assert sorted(collect("-m", "") - selected) == []
     # pytest would overlook a test in a file whose name does not begin with test_.
@@ -113,7 +113,7 @@ def tagged_checkout(system, tag="v1.2.3", chart="1.2.3", program="1.2.3", image=
         "archive/bin/dmq": f"echo dmq {program}",
         "tools/package": 'mkdir "$2" && tar -czf "$2/dmq-1.2.3-linux-test.tar.gz" archive',
         "tools/image": image,
-        "tools/conda-program": "echo tools/helm",
+        "tools/setup/conda-program": "echo tools/helm",
         "tools/helm": '[ "$1" = lint ] || echo >"$4/dmq-1.2.3.tgz"',
     }
     for name, text in files.items():

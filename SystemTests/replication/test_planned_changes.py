@@ -185,7 +185,7 @@ def start_client(system, cluster, name, end):
         return system.start(name, sys.executable, "-B", script, name, cluster.bootstrap, name, end)
     properties = system.new_path("client.properties")
     properties.write_text(f"bootstrap.servers={cluster.bootstrap}\n")
-    classes = subprocess.check_output([ROOT / "tools/java-client"], text=True).strip()
+    classes = subprocess.check_output([ROOT / "tools/setup/java-client"], text=True).strip()
     options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "--class-path", classes]
     return system.start(name, "java", *options, "Scenario", properties, "steady", name, end)
 

@@ -226,7 +226,7 @@ struct DynamicSettingTests {
             values[first.name] = own
         }
         let dynamic = onPlainNode(SettingTable.brokerSettings).filter { $0.updateMode != .readOnly }
-        // One broker cannot have rules for topics. SystemTests/administration/test_topic_rules.py changes them for all.
+        // One broker cannot have rules for topics. The system test test_topic_rules.py changes them for all.
         #expect(Set(dynamic.map(\.name)) == Set(values.keys).union([BrokerSettings.topicRules.name]))
         let own = "\(node.node.configuration.nodeID)"
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {

@@ -34,7 +34,7 @@ class BuildTests(unittest.TestCase):
                 self.assertEqual(source.stat().st_mtime > 0, is_touched)
 
     def test_no_script_builds_for_release_in_the_shared_folder(self):
-        for script in filter(Path.is_file, Path("tools").iterdir()):
+        for script in (file for file in Path("tools").rglob("*") if file.is_file() and not file.suffix):
             for line in script.read_text().splitlines():
                 if re.match(r"[^#]*-c\W+release", line):
                     self.assertRegex(line, "--(scratch|package)-path", f"{script} must call tools/build")

@@ -19,9 +19,9 @@ echo "$name" >>.build/calls
 class ScriptTests(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for folder in ("tools", ".build"):
-            (self.root / folder).mkdir()
-        for name in {"actionlint", "swift", *re.findall(r"tools/([\w-]+)", Path("tools/check").read_text())}:
+        (self.root / ".build").mkdir()
+        for name in {"actionlint", "swift", *re.findall(r"tools/([\w/-]+)", Path("tools/check").read_text())}:
+            (self.root / "tools" / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / "tools" / name).write_text(STAND_IN)
             (self.root / "tools" / name).chmod(0o755)
         for name in ("check", "earlier-release"):

@@ -1,4 +1,5 @@
-// One fuzzer under libFuzzer; built only by tools/fuzz. The first argument names it, the rest is libFuzzer's.
+// One fuzzer under libFuzzer; built only by tools/long-tests/fuzz. The first argument names it, the rest
+// is libFuzzer's.
 //
 //   dmq-fuzz list                    the names
 //   dmq-fuzz NAME seeds DIRECTORY    writes its seeds as files
