@@ -18,6 +18,9 @@
 #include <pub_tool_vki.h>
 #include <pub_tool_vkiscnums.h>
 
+// valgrind prescribes the parameters of the callbacks.
+#pragma clang diagnostic ignored "-Wunused-parameter"
+
 // MARK: Lanes
 
 // A lane's thread may do the work of a sleeping lane, and holds that lane's door meanwhile. Such writes count
@@ -51,7 +54,7 @@ static UInt served_lane(const Lane *runner) {
     for (UInt index = 0; index < lane_count; index++) {
         if (&lanes[index] != runner && holds(runner, lanes[index].door)) return index;
     }
-    return runner - lanes;
+    return (UInt)(runner - lanes);
 }
 
 static Bool waits_for_events(UInt call) {

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import build
+import c_checks
 import processes
 import swift_tests
 from report import Report, Result
@@ -49,6 +50,11 @@ def run_checks(
         # Only Debian's own build of Node.js finds Debian's modules by itself.
         eslint = ["env", "NODE_PATH=/usr/share/nodejs", "eslint", "--max-warnings", "0", "--format", "unix"]
         report.add([_result_of("eslint", [*eslint, *scripts])])
+    c_files = c_checks.new_files(_project_files())
+    if install("valgrind") and run_step(report, "install", ["tools/install"]):
+        report.add([_result_of("c-warnings", c_checks.compiler_command(c_files))])
+    if install("cppcheck"):
+        report.add([_result_of("cppcheck", c_checks.linter_command(c_files))])
     if build.TIDY.make(report, [TIDY.name]):
         jobs = swift_tests.plan_jobs([TIDY], swift_tests.list_tests(build.TIDY.bundle))
         swift_tests.run_jobs(report, build.TIDY.bundle, jobs, time_limit)

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 _OPTIONAL: dict[str, tuple[tuple[str, ...], str]] = {
     "btrfs-progs": (("mkfs.btrfs",), "the journal's test on Btrfs"),
     "chromium": (("chromium",), "the tests of the web console"),
+    "cppcheck": (("cppcheck",), "the linter of C"),
     "curl": (("curl",), "CommandTests, and system tests that call curl"),
     "e2fsprogs": (("mkfs.ext4",), "the tests on limited volumes"),
     "eslint": (("eslint", "node"), "the linter of JavaScript, and tests that call Node.js"),
@@ -26,7 +27,7 @@ _OPTIONAL: dict[str, tuple[tuple[str, ...], str]] = {
     "prometheus": (("prometheus", "promtool"), "the tests of dashboards and alerts"),
     "shellcheck": (("shellcheck",), "the linter of shell scripts"),
     "sqlite3": (("sqlite3",), "CommandTests"),
-    "valgrind": (("valgrind",), "CommandTests"),
+    "valgrind": (("valgrind",), "CommandTests, and the check for warnings in C"),
     "xfsprogs": (("mkfs.xfs",), "the tests on limited volumes"),
 }
 
