@@ -4,11 +4,12 @@ import fcntl
 import json
 import os
 import signal
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
 
-from cloud_stores import open_cloud
+from cloud_stores import Cloud, open_cloud
 from harness import RELEASED, ROOT, System
 from lane_counts import lane_count
 from object_stores import KEY_ID, SECRET, MockStore
@@ -20,7 +21,7 @@ from stored_schemas import PROFILE_PORT
 CLOUD_VARIABLES = ("AWS_", "AZURE_", "GCE_", "GOOGLE_", "MINIO_", "DMQ_REMOTE_")
 
 
-def pytest_addoption(parser):
+def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--dmq", type=Path, default=ROOT / ".build/release/dmq", help="the program to test")
     parser.addoption("--kafka", type=Path, help="an unpacked release of Kafka, for the tests marked kafka")
     parser.addoption("--karapace", type=Path, help="a Python that has Karapace, for the test marked karapace")
@@ -30,7 +31,7 @@ def pytest_addoption(parser):
     parser.addoption("--forbid-skips", action="store_true", help="count a skipped test as failed")
 
 
-def pytest_configure(config):
+def pytest_configure(config: pytest.Config) -> None:
     # A shell starts background jobs with SIGINT ignored. Programs that tests interrupt would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # Without a handler the fixtures would not end their brokers.
@@ -50,10 +51,10 @@ def pytest_configure(config):
 
 
 @pytest.hookimpl(trylast=True)
-def pytest_collection_modifyitems(config, items):
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Starts the longest tests first, and those that run alone last."""
 
-    def seconds(item):
+    def seconds(item: pytest.Item) -> float:
         if item.get_closest_marker("alone"):
             return -1
         marker = item.get_closest_marker("seconds")
@@ -72,7 +73,7 @@ def pytest_collection_modifyitems(config, items):
 
 
 @pytest.fixture(autouse=True)
-def machine(request, tmp_path_factory):
+def machine(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """The workers of a run share the parent of their folders, and lock a file there."""
     with (tmp_path_factory.getbasetemp().parent / "machine.lock").open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX if request.node.get_closest_marker("alone") else fcntl.LOCK_SH)
@@ -80,7 +81,7 @@ def machine(request, tmp_path_factory):
 
 
 @pytest.fixture(autouse=True)
-def cpu_time(request):
+def cpu_time(request: pytest.FixtureRequest) -> Iterator[None]:
     """Adds the CPU seconds of the test and its programs to the JUnit report."""
     before = sum(os.times()[:4])
     yield
@@ -88,7 +89,7 @@ def cpu_time(request):
 
 
 @pytest.fixture(autouse=True)
-def profiles(monkeypatch, tmp_path):
+def profiles(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     """Hides the developer's profiles from the commands. Returns the path of the test's own."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "xdg"))
     monkeypatch.delenv("DMQ_PROFILE", raising=False)
@@ -96,7 +97,7 @@ def profiles(monkeypatch, tmp_path):
 
 
 @pytest.fixture
-def system(request, tmp_path):
+def system(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[System]:
     if marker := request.node.get_closest_marker("lanes"):
         (lanes,) = marker.args
     else:
@@ -109,7 +110,7 @@ def system(request, tmp_path):
 
 
 @pytest.fixture
-def mock_store(monkeypatch, tmp_path):
+def mock_store(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[MockStore]:
     """Hides the machine's credentials and proxies, and points all of AWS's endpoints at a mock."""
     for name in list(os.environ):
         if name.startswith(CLOUD_VARIABLES) or name.lower().endswith("_proxy"):
@@ -125,7 +126,7 @@ def mock_store(monkeypatch, tmp_path):
 
 
 @pytest.fixture
-def realm(system, monkeypatch):
+def realm(system: System, monkeypatch: pytest.MonkeyPatch) -> Realm:
     """A KDC, which all programs of the test use in place of the machine's."""
     realm = Realm(system)
     realm.use(monkeypatch)
@@ -133,7 +134,9 @@ def realm(system, monkeypatch):
 
 
 @pytest.fixture
-def cloud(request, system, mock_store, monkeypatch):
+def cloud(
+    request: pytest.FixtureRequest, system: System, mock_store: MockStore, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Cloud]:
     """The store that the test's parameter, or else its module's CLOUD, names, with its token service."""
     # A request that missed the mocks would go to a cloud with HTTPS. It ends at this proxy instead.
     monkeypatch.setenv("https_proxy", mock_store.url)
@@ -145,7 +148,7 @@ def cloud(request, system, mock_store, monkeypatch):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item):
+def pytest_runtest_makereport(item: pytest.Function) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.skipped and item.config.option.forbid_skips:
         report.outcome, report.longrepr = "failed", str(report.longrepr)

@@ -5,7 +5,12 @@ import datetime
 import decimal
 import random
 import uuid
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
+
+# A schema as JSON: a name, a list for a union, or a definition.
+Schema = Any
+Definition = dict[str, Any]
 
 PRIMITIVES = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"]
 LOGICAL_TYPES = [
@@ -27,29 +32,29 @@ class Value(NamedTuple):
     shown: Any
 
 
-def kind(schema):
+def kind(schema: Schema) -> str:
     return "union" if isinstance(schema, list) else schema if isinstance(schema, str) else schema["type"]
 
 
-def label(schema):
+def label(schema: Schema) -> str:
     return schema if isinstance(schema, str) else schema.get("name", schema["type"])
 
 
 class Case:
-    def __init__(self, seed, has_logical_types=True):
+    def __init__(self, seed: int, has_logical_types: bool = True) -> None:
         self.random = random.Random(seed)
         self.has_logical_types = has_logical_types
-        self.named = {}
+        self.named: dict[str, Definition] = {}
         self.schema = self.record(0) if seed % 4 else self.type(0)
 
     # Schemas
 
-    def define(self, word, **attributes):
+    def define(self, word: str, **attributes: object) -> Definition:
         name = f"{self.random.choice(['shop', 'shop.parts'])}.T{len(self.named)}"
         self.named[name] = {"type": word, "name": name, **attributes}
         return self.named[name]
 
-    def record(self, depth):
+    def record(self, depth: int) -> Definition:
         record = self.define("record", fields=[])
         for number in range(self.random.randint(1, 5)):
             field = {"name": f"f{number}", "type": self.type(depth + 1)}
@@ -58,8 +63,8 @@ class Case:
             record["fields"].append(field)
         return record
 
-    def union(self, depth):
-        branches = {}
+    def union(self, depth: int) -> list[Schema]:
+        branches: dict[str, Schema] = {}
         for _ in range(self.random.randint(1, 4)):
             before = dict(self.named)
             branch = self.type(depth + 1)
@@ -69,7 +74,7 @@ class Case:
                 branches[label(branch)] = branch
         return list(branches.values()) or ["null", "string"]
 
-    def type(self, depth):
+    def type(self, depth: int) -> Schema:
         match self.random.randrange(13 if depth < 4 else 7):
             case 0:
                 return self.define("enum", symbols=self.random.sample("ABCDE", self.random.randint(1, 4)))
@@ -79,7 +84,7 @@ class Case:
                 return dict(zip(["type", "logicalType"], self.random.choice(LOGICAL_TYPES), strict=True))
             case 3 if self.has_logical_types:
                 precision = self.random.randint(1, 45)
-                schema = self.define("fixed", size=19) if precision % 2 else {"type": "bytes"}
+                schema: Definition = self.define("fixed", size=19) if precision % 2 else {"type": "bytes"}
                 schema.update(logicalType="decimal", precision=precision)
                 schema.update(scale=self.random.randint(0, precision))
                 return schema
@@ -97,10 +102,10 @@ class Case:
 
     # Values
 
-    def resolved(self, schema):
+    def resolved(self, schema: Schema) -> Schema:
         return self.named.get(schema, schema) if isinstance(schema, str) else schema
 
-    def value(self, schema, depth=0):
+    def value(self, schema: Schema, depth: int = 0) -> Value:
         schema = self.resolved(schema)
         if "logicalType" in schema:
             return self.logical_value(schema)
@@ -127,7 +132,7 @@ class Case:
         values = [(key, self.value(part, depth + 1)) for key, part in parts.items()]
         return Value({key: value.datum for key, value in values}, {key: value.shown for key, value in values})
 
-    def plain_values(self, schema):
+    def plain_values(self, schema: Schema) -> Sequence[object]:
         match schema:
             case "null":
                 return [None]
@@ -142,9 +147,9 @@ class Case:
                 return [5e-324, 1.0, self.random.uniform(-1, 1) * 10.0 ** self.random.randint(-300, 300)]
             case "string":
                 return TEXTS
-        return schema["symbols"]
+        return list(schema["symbols"])
 
-    def logical_value(self, schema):
+    def logical_value(self, schema: Definition) -> Value:
         name = schema["logicalType"]
         if name == "uuid":
             identifier = uuid.UUID(int=self.random.getrandbits(128))
@@ -166,11 +171,11 @@ class Case:
                 return Value(moment, text)
         return Value(moment.replace(tzinfo=datetime.UTC), text + "Z")
 
-    def shape(self, schema):
+    def shape(self, schema: Schema) -> str:
         schema = self.resolved(schema)
         return "string" if "logicalType" in schema else SHAPES.get(kind(schema), kind(schema))
 
-    def branch_value(self, union, depth):
+    def branch_value(self, union: list[Schema], depth: int) -> Value:
         branch = "null" if depth > 5 and "null" in union else self.random.choice(union)
         datum, shown = self.value(branch, depth + 1)
         shape = self.shape(branch)
@@ -180,7 +185,7 @@ class Case:
             shown = {label(branch): shown}
         return Value((label(branch), datum), shown)
 
-    def damaged(self, payload):
+    def damaged(self, payload: bytes) -> bytes:
         start = self.random.randint(0, len(payload))
         end = start + self.random.choice([0, 1, 1, 1, len(payload)])
         new = self.random.choice([b"", b"\x00", b"\x02", self.random.randbytes(1)])
@@ -188,7 +193,7 @@ class Case:
 
     # Changes
 
-    def changed(self):
+    def changed(self) -> Schema:
         """The schema after one change, which may leave it invalid."""
         holder = {"type": copy.deepcopy(self.schema)}
         parent, key = self.random.choice(list(places(holder, "type")))
@@ -218,13 +223,13 @@ class Case:
                     parent.pop("default", None)
         return holder["type"]
 
-    def rename(self, named):
+    def rename(self, named: Definition) -> None:
         if self.random.random() < 0.6:
             named["aliases"] = [named["name"]]
         named["name"] += "x"
 
 
-def places(parent, key):
+def places(parent: Any, key: str | int) -> Iterator[tuple[Any, str | int]]:
     """Each place that holds a type."""
     yield parent, key
     schema = parent[key]

@@ -1,11 +1,13 @@
 """Steps that the tests of the web console share."""
 
 import json
+from collections.abc import Mapping
 
+from console import Person
 from console_pages import fill
 
 
-def go(person, path, text):
+def go(person: Person, path: str, text: str) -> None:
     """Opens a page without loading the console again."""
     person.browser.run(f"""new Promise((resolve) => {{
         addEventListener('hashchange', () => resolve(), {{ once: true }});
@@ -14,19 +16,19 @@ def go(person, path, text):
     person.sees(text)
 
 
-def reload(person, text):
+def reload(person: Person, text: str) -> None:
     person.browser.run("window.isOld = true")
     person.browser.call("Page.reload")
     person.browser.wait("!window.isOld")
     person.sees(text)
 
 
-def texts(person, selector):
+def texts(person: Person, selector: str) -> list[str]:
     found = f"document.querySelectorAll({json.dumps(selector)})"
-    return person.browser.run(f"[...{found}].map((one) => one.textContent.trim())")
+    return list(person.browser.run(f"[...{found}].map((one) => one.textContent.trim())"))
 
 
-def change(person, button, fields, effect, action):
+def change(person: Person, button: str, fields: Mapping[str, str], effect: str, action: str) -> None:
     """Opens a dialog, fills its form if it has one, reads the preview, and confirms it."""
     person.press(button)
     person.browser.wait("document.querySelector('dialog') !== null")

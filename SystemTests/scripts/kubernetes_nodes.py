@@ -7,13 +7,14 @@ import http.server
 import json
 import ssl
 import sys
+from typing import Any
 
 address, port, keystore, token = sys.argv[1:]
 LABEL = "topology.kubernetes.io/zone"
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
+    def do_GET(self) -> None:
         prefix, _, name = self.path.rpartition("/")
         if prefix != "/api/v1/nodes" or self.headers["Authorization"] != f"Bearer {token}":
             return self.send_error(403)
@@ -22,7 +23,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             "managedFields": [{"fieldsV1": {"f:metadata": {"f:labels": {f"f:{LABEL}": {}}}}}],
         }
         # The API server indents its answers for some clients only.
-        form = {"indent": 2} if name.endswith("0") else {"separators": (",", ":")}
+        form: dict[str, Any] = {"indent": 2} if name.endswith("0") else {"separators": (",", ":")}
         body = json.dumps({"kind": "Node", "metadata": metadata}, **form).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))

@@ -17,7 +17,7 @@ class TimedOut(AssertionError):
 
 
 def wait_for(
-    what: str, condition: Callable[[], Value], seconds: float = PATIENCE_SECONDS, pause: float = 0.1
+    what: str, condition: Callable[[], Value | None], seconds: float = PATIENCE_SECONDS, pause: float = 0.1
 ) -> Value:
     """Calls `condition` until its result is true, and returns that result."""
     deadline = time.monotonic() + seconds
@@ -28,6 +28,6 @@ def wait_for(
     return found
 
 
-def eventually(condition: Callable[[], Value]) -> Value:
+def eventually(condition: Callable[[], Value | None]) -> Value:
     """Is `wait_for` without a description, for a condition that explains itself in the traceback."""
     return wait_for("the condition", condition)
