@@ -1,0 +1,57 @@
+"""The files of SystemTests and tools are where their readers look for them."""
+
+import re
+import sys
+import unittest
+from collections import Counter
+from pathlib import Path
+
+SYSTEM_TESTS = Path("SystemTests")
+FIXTURES = sorted(SYSTEM_TESTS.glob("fixtures/*.py"))
+SCRIPTS = sorted(SYSTEM_TESTS.glob("scripts/*.py"))
+TESTS = sorted(SYSTEM_TESTS.rglob("test_*.py"))
+
+
+def first_cells(table):
+    return set(re.findall(r"^\| `([\w-]+)` \|", table, re.M))
+
+
+class LayoutTests(unittest.TestCase):
+    def test_each_system_test_is_in_the_folder_of_a_subject_of_the_readme(self):
+        section = (SYSTEM_TESTS / "README.md").read_text().split("## Subjects")[1].split("\n## ")[0]
+        subjects = {SYSTEM_TESTS / name for name in first_cells(section)}
+        self.assertEqual([test for test in TESTS if test.parent not in subjects], [])
+        self.assertEqual(subjects - {test.parent for test in TESTS}, set())
+
+    def test_the_folder_of_a_subject_has_no_other_modules(self):
+        self.assertEqual(set(SYSTEM_TESTS.glob("*/**/*.py")) - {*TESTS, *FIXTURES, *SCRIPTS}, set())
+
+    def test_no_name_on_the_python_path_hides_another(self):
+        names = Counter(sys.stdlib_module_names)
+        names.update(file.stem for file in [*TESTS, *FIXTURES, *{test.parent for test in TESTS}])
+        self.assertEqual([name for name, count in names.items() if count > 1], [])
+
+    def test_no_script_imports_a_fixture(self):
+        """Tools run scripts outside pytest, where the fixtures are not on the path."""
+        names = {file.stem for file in FIXTURES} - {file.stem for file in SCRIPTS}
+        imports = re.compile(rf"^ *(from|import) ({'|'.join(names)})\b", re.M)
+        self.assertEqual([script for script in SCRIPTS if imports.search(script.read_text())], [])
+
+    def test_each_tool_that_a_script_names_exists(self):
+        """Many of these calls run only before a release."""
+        tools = [file for file in Path("tools").rglob("*") if file.is_file() and not file.suffix]
+        others = [*Path("Benchmarks").rglob("*.py"), *Path(".github").rglob("*.yml")]
+        missing = {
+            (file, name)
+            for file in [*tools, *TESTS, *FIXTURES, *SCRIPTS, *others]
+            for name in re.findall(r"(?<![\w/-])tools/[\w./-]*\w", file.read_text())
+            # test_workflows.py makes this one up.
+            if not Path(name).exists() and name != "tools/helm"
+        }
+        self.assertEqual(missing, set())
+
+    def test_the_readme_of_the_tools_names_each(self):
+        named = set(re.findall(r"`([\w./-]+)`", Path("tools/README.md").read_text()))
+        tools = [*Path("tools").glob("*"), *Path("tools").glob("*/*")]
+        found = {str(tool.relative_to("tools")) for tool in tools if tool.is_file() and not tool.suffix}
+        self.assertEqual(found - named, set())
