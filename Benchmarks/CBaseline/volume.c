@@ -98,14 +98,19 @@ static _Noreturn void serve(const volume *self, int control, int loops) {
 }
 
 static int start_server(volume *self) {
-    int ends[2], loops = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-    if (loops < 0) return failure("open", "/dev/loop-control");
+    int ends[2];
     self->fuse = open("/dev/fuse", O_RDWR | O_CLOEXEC | O_NONBLOCK);
     if (self->fuse < 0) return failure("open", "/dev/fuse");
     if (pipe2(ends, O_CLOEXEC) != 0) return failure("create", "a pipe");
+    int loops = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
+    if (loops < 0) return failure("open", "/dev/loop-control");
     // A new loop device, because an existing one would keep the settings for its next user.
     self->loopNumber = ioctl(loops, LOOP_CTL_ADD, -1);
-    if (self->loopNumber < 0) return failure("add", "a loop device");
+    if (self->loopNumber < 0) {
+        int failed = failure("add", "a loop device");
+        close(loops);
+        return failed;
+    }
     snprintf(self->device, sizeof self->device, "/dev/loop%d", self->loopNumber);
     self->control = ends[1];
     self->server = fork();
