@@ -7,20 +7,17 @@ import random
 import shutil
 import signal
 import subprocess
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
-from harness import ROOT
+from bench_runs import python_benchmark
 from limited_volumes import limited_volume
 from scripts.waiting import eventually
-from volume_costs import table
 
 BURST_SECONDS = 0.1
 KEYED = "broker keyed --smoke --json --nodes 1 --pace rate --duration 1s".split()
-VOLUME_BENCHMARK = [sys.executable, "-B", ROOT / "SystemTests/volume_costs.py"]
 
 
 def write_synced(path, data):
@@ -134,11 +131,6 @@ def test_log_dirs_says_when_the_journal_lacks_a_faster_volume(system, is_apart):
         broker.kill()
 
 
-def test_ratios_are_those_of_the_same_round():
-    rounds = [{"a": {"x": own}, "b": {"x": base}} for own, base in [(1, 2), (2, 1), (6, 3)]]
-    assert table(rounds).endswith("| x | 2.00 (1.00..6.00) | 2.00 (1.00..3.00) | 2.00 (0.50..2.00) |")
-
-
 def skip_without_volumes(system):
     with limited_volume(system):
         pass
@@ -169,8 +161,8 @@ def test_without_volumes_only_the_cloud_disk_falls_back_to_the_model(system):
 def test_every_part_of_the_volume_benchmark_measures_the_device(system):
     skip_without_volumes(system)
     options = "--json --repeat 1 --seconds 1 --warm-up 0.1 --profile 3000,40,700 --partitions 4 --producers 1"
-    script = [*VOLUME_BENCHMARK, "--program", system.dmq]
-    finished = system.run(*script, *options.split(), "--rates", 1, "--backlog-rate", 1, "--consumers", 2)
+    options += " --rates 1 --backlog-rate 1 --consumers 2"
+    finished = python_benchmark(system, "volume", *options.split())
     assert finished.status == 0
     lines = [line for line in finished.output.splitlines() if line.startswith("{")]
     *writes, local, tiered = (json.loads(line)["rounds"][0] for line in lines)
@@ -187,7 +179,7 @@ def test_every_part_of_the_volume_benchmark_measures_the_device(system):
 def test_the_volume_benchmark_measures_both_devices_of_a_broker_with_a_journal_volume(system):
     skip_without_volumes(system)
     options = "--json --repeat 1 --seconds 2 --warm-up 0.1 --only latency --rates 2 --journal-volume"
-    finished = system.run(*VOLUME_BENCHMARK, "--program", system.dmq, *options.split())
+    finished = python_benchmark(system, "volume", *options.split())
     assert finished.status == 0
     [line] = [line for line in finished.output.splitlines() if line.startswith("{")]
     [sides] = json.loads(line)["rounds"]

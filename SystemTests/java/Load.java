@@ -13,7 +13,7 @@ final class Load {
         }
     }
 
-    /** At a fixed rate, with the output of scripts/paced_producer.py. */
+    /** At a fixed rate, with the output of Benchmarks/scenarios/paced_producer.py. */
     static void pace(String topic, int rate, double seconds) throws InterruptedException {
         var value = "x".repeat(1024);
         var times = new ConcurrentLinkedQueue<String>();

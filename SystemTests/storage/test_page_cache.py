@@ -7,10 +7,10 @@ import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from cache_loads import DROPPED
 from clusters import FIXED_LEADERS, Cluster
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
+DROPPED = "dmq_page_cache_dropped_bytes_total"
 LOADED = "dmq_log_cold_read_bytes_total"
 
 

@@ -27,7 +27,8 @@ func deadFileFaults(_ files: [ProjectFile]) -> [Fault] {
 func deadFolderFaults(_ files: [ProjectFile], folders: [String]) -> [Fault] {
     var faults: [Fault] = []
     for file in files {
-        if file.target != nil, !folders.contains(where: { file.path.hasPrefix($0 + "/") }) {
+        let isPython = file.path.hasPrefix("Benchmarks/") && file.path.hasSuffix(".py")
+        if file.target != nil, !isPython, !folders.contains(where: { file.path.hasPrefix($0 + "/") }) {
             faults.append(
                 Fault(path: file.path, line: 0, message: "its folder is no target of Package.swift"))
         }

@@ -42,7 +42,9 @@ def run_checks(
     report.add([_result_of("mypy", [_LINTERS / "mypy"])])
     discover = [sys.executable, "-B", "-m", "unittest", "discover", "--start-directory"]
     report.add([_result_of("test-runner", [*discover, "tools/testing"])])
-    report.add([_result_of("benchmark-report", [*discover, "tools/benchmark_report", "-t", "tools"])])
+    report.add(
+        [_result_of("benchmark-report", [*discover, "Benchmarks/benchmark_report", "-t", "Benchmarks"])]
+    )
     if install("shellcheck"):
         report.add([_result_of("shellcheck", ["shellcheck", "--format=gcc", *_shell_scripts()])])
     scripts = _new_javascript_files()

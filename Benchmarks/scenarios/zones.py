@@ -1,40 +1,41 @@
 """Measures replication through the bucket beside direct replication, with three racks in network namespaces.
 
-traffic     bytes between racks for each produced byte
-throughput  the most that a tuned librdkafka writes, and the CPU time for it
-latency     acknowledgements at a fixed rate, also of a direct topic on the same brokers
+traffic     bytes between racks: an idempotent librdkafka in the leaders' rack writes 5,000 keyed records a
+            second to 6 partitions with linger.ms=50, and a consumer in each rack reads them
+throughput  the most that a tuned librdkafka commits with leaders in all racks, and the CPU time for it
+latency     acknowledgements of a default librdkafka at --rate, of an idempotent one at 200 records a
+            second, and of a third that writes as many to a direct topic on the same brokers
 producers   throughput with default and tuned settings; also of Java's client if java is installed
 off         direct replication with this build and a bucket, beside the build of --earlier without one
+
+Each run has new nodes, and a warm-up of 2 s except in `traffic`. The bucket is MinIO, from micromamba, with
+its objects in memory, behind a proxy that delays each request. Unlike a cloud's bucket it takes CPU time from
+the brokers, has no TLS, and has a constant delay. The links count one header for up to 64 KiB, fewer than a
+real network; dmq's own metrics leave out headers.
 """
 
 import argparse
 import contextlib
-import functools
 import multiprocessing
 import shutil
 import statistics
-import subprocess
-import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import OffsetSpec
 
 from clusters import Settings
+from common import MissingRequirement
+from common.nodes import cpu_seconds, installed, java_scenario, new_site
+from common.options import count, new_parser, positive, program
+from common.rounds import Figures, alternate, compare, show
 from delayed_store import DelayedStore, LightStore
-from harness import ROOT, System
 from numbered_records import RECORD_BYTES, Writer
-from racks import (
-    LEADERS_IN_FIRST_RACK,
-    THROUGH_BUCKET,
-    RackCluster,
-    Region,
-    enter_namespace,
-    new_region,
-)
+from racks import LEADERS_IN_FIRST_RACK, THROUGH_BUCKET, RackCluster, Region, enter_namespace, new_region
 from scripts import namespaces
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from zone_gates import measure_traffic
@@ -61,24 +62,15 @@ JAVA: dict[str, Settings] = {
     },
 }
 
-Figures = dict[str, float]
 TopicConfig = Mapping[str, str]
-
-
-@functools.cache
-def installed(tool: str) -> str:
-    return subprocess.check_output([ROOT / tool], text=True).strip()
-
-
-def cpu_seconds(process: subprocess.Popen[bytes]) -> float:
-    # The clock that clock_getcpuclockid(3) returns.
-    return time.clock_gettime(~process.pid << 3 | 2)
 
 
 def percentiles(namespace: str, settings: Settings, topic: str, rate: int, seconds: float) -> list[float]:
     """Runs in a process of its own, so that no other thread of Python adds to the latency."""
     with namespaces.inside(namespace), Writer(settings, topic, rate) as writer:
         time.sleep(WARM_UP_SECONDS + seconds)
+        # On a busy machine the writer is late.
+        wait_for("the records", lambda: writer.count >= (WARM_UP_SECONDS + seconds) * rate)
     steps = statistics.quantiles(writer.latencies[WARM_UP_SECONDS * rate :], n=100)
     return [1000 * steps[49], 1000 * steps[98]]
 
@@ -90,9 +82,12 @@ class Benchmark:
     def traffic(self) -> None:
         def measure(cluster: RackCluster, config: TopicConfig) -> Figures:
             found = measure_traffic(cluster, TOPIC, {**LEADERS_IN_FIRST_RACK, **config}, self.options.seconds)
-            return {"by the interfaces": found.by_interfaces, "by dmq's metrics": found.by_metrics}
+            return {
+                "by the interfaces": 100 * found.by_interfaces,
+                "by dmq's metrics": 100 * found.by_metrics,
+            }
 
-        self.compare_ways("bytes between racks per produced byte", measure, rounds=1)
+        self.compare_ways("bytes between racks for 100 produced bytes", measure, rounds=1)
 
     def throughput(self) -> None:
         self.compare_ways("throughput", self.saturate, self.options.repeat)
@@ -121,24 +116,26 @@ class Benchmark:
         self.compare_ways(f"latency at {self.options.rate} records/s", measure, self.options.repeat)
 
     def producers(self) -> None:
-        print(f"\n{'producers through the bucket':40}{'MB/s':>10}")
+        def measure(settings: Settings, is_java: bool) -> Figures:
+            with self.new_cluster() as cluster:
+                return {"MB/s": self.saturate(cluster, THROUGH_BUCKET, settings, is_java)["MB/s"]}
+
         for client, table in {"librdkafka": LIBRDKAFKA, "Java": JAVA if shutil.which("java") else {}}.items():
             for name, settings in table.items():
-                with self.new_cluster() as cluster:
-                    rate = self.saturate(cluster, THROUGH_BUCKET, settings, client == "Java")["MB/s"]
-                words = " ".join(f"{key}={value}" for key, value in settings.items())
-                print(f"  {f'{client}, {name}':38}{rate:10.1f}  {words}", flush=True)
+                words = "".join(f" {key}={value}" for key, value in settings.items())
+                rounds = [{name: measure(settings, client == "Java")}]
+                show(self.options, f"{client} through the bucket{words}", rounds)
 
     def off(self) -> None:
-        def measure(program: Path | None) -> Figures:
-            with self.new_cluster(program) as cluster:
+        def measure(earlier: Path | None) -> Figures:
+            with self.new_cluster(earlier) as cluster:
                 # Small batches show what each append costs.
                 found = self.saturate(cluster, {}, {"batch.size": 16_384})
             return {name: found[name] for name in ["MB/s", "CPU of the brokers, s/GB"]}
 
         if self.options.earlier:
-            runs = [(measure(self.options.earlier), measure(None)) for _ in range(self.options.repeat)]
-            report("switched off, batches of 16 KiB", ("earlier", "this"), runs)
+            sides = {"this": partial(measure, None), "earlier": partial(measure, self.options.earlier)}
+            compare(self.options, "switched off, batches of 16 KiB", sides)
 
     def compare_ways(
         self, title: str, measure: Callable[[RackCluster, TopicConfig], Figures], rounds: int
@@ -147,21 +144,17 @@ class Benchmark:
             with self.new_cluster() as cluster:
                 return measure(cluster, config)
 
-        report(title, ("direct", "bucket"), [(run({}), run(THROUGH_BUCKET)) for _ in range(rounds)])
+        sides = {"bucket": partial(run, THROUGH_BUCKET), "direct": partial(run, {})}
+        show(self.options, title, alternate(sides, rounds))
 
     @contextlib.contextmanager
     def new_cluster(self, earlier: Path | None = None) -> Iterator[RackCluster]:
-        region, settings = self.region, dict(pair.split("=", 1) for pair in self.options.set)
-        with contextlib.ExitStack() as stack:
+        region, settings = self.region, dict(self.options.set)
+        with new_site(self.options, earlier) as region.system:
             if earlier:
-                folder = Path(tempfile.mkdtemp(dir=region.system.folder))
-                system = stack.enter_context(contextlib.closing(System(earlier.absolute(), folder)))
-                cluster = RackCluster(system, settings, region.machines, defaults={})
+                yield RackCluster(region.system, settings, region.machines, defaults={})
             else:
-                cluster = region.cluster(settings)
-            yield cluster
-            cluster.stop(*cluster.nodes, kills=True)
-        shutil.rmtree(cluster.folder)
+                yield region.cluster(settings)
         region.drop_objects()
 
     def saturate(
@@ -193,7 +186,11 @@ class Benchmark:
                 "GETs/GB": self.region.store.download_count,
             }
 
-        command = (java_producer if is_java else librdkafka_producer)(cluster, settings)
+        command = (
+            java_scenario(cluster, settings, "load", TOPIC)
+            if is_java
+            else librdkafka_producer(cluster, settings)
+        )
         with cluster.in_rack(1):
             producer, log = cluster.system.start("producer", *command)
         wait_for("the first records", committed_bytes)
@@ -221,66 +218,30 @@ def librdkafka_producer(cluster: RackCluster, settings: Settings) -> list[object
     ]
 
 
-def java_producer(cluster: RackCluster, settings: Settings) -> list[object]:
-    file = cluster.system.new_path("client.properties")
-    file.write_text(
-        "".join(f"{key}={value}\n" for key, value in {**cluster.client_settings, **settings}.items())
-    )
-    return [
-        "java",
-        "-XX:+UseSerialGC",
-        "-cp",
-        installed("tools/java-client"),
-        "Scenario",
-        file,
-        "load",
-        TOPIC,
-    ]
-
-
-def report(title: str, sides: tuple[str, str], runs: list[tuple[Figures, Figures]]) -> None:
-    """Prints medians, and the ratios of neighbouring runs."""
-    print(f"\n{title:40}{sides[0]:>10}{sides[1]:>10}{'ratio':>10}")
-    for name in runs[0][0]:
-        line = "".join(f"{statistics.median(run[side][name] for run in runs):10.3f}" for side in (0, 1))
-        # What only the bucket costs has no ratio.
-        if all(first[name] > 0.1 for first, _ in runs):
-            ratios = [second[name] / first[name] for first, second in runs]
-            line += f"{statistics.median(ratios):10.3f} ({min(ratios):.3f}..{max(ratios):.3f})"
-        print(f"  {name:38}{line}", flush=True)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--program", type=Path, required=True, help="dmq")
-    parser.add_argument("--earlier", type=Path, help="another build of dmq")
-    parser.add_argument("--only", nargs="+", choices=PARTS)
-    parser.add_argument("--directory", default="/var/tmp", help="on the disk to measure")
-    parser.add_argument("--delay-ms", type=float, default=100, help="of each request to the bucket")
-    parser.add_argument("--light", action="store_true", help="the proxy keeps the objects, and MinIO rests")
-    parser.add_argument("--partitions", type=int, default=12)
-    parser.add_argument("--rate", type=int, default=10_000, help="records per second, for latency")
-    parser.add_argument("--seconds", type=float, default=5, help="of each run, after its warm-up")
-    parser.add_argument("--repeat", type=int, default=3)
-    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="for all nodes")
-    options = parser.parse_args()
+def main(arguments: Sequence[str]) -> None:
+    parser = new_parser("zones", __doc__, PARTS, rounds=3)
+    add = parser.add_argument
+    add("--earlier", type=program, help="another build of dmq")
+    add("--delay-ms", type=float, default=100, help="of each request to the bucket [100]")
+    add("--light", action="store_true", help="the proxy keeps the objects, and MinIO rests")
+    add("--partitions", type=count, default=12, help="[12]")
+    add("--rate", type=count, default=10_000, help="records per second, for latency [10000]")
+    add("--seconds", type=positive, default=5, help="of each run, after its warm-up [5]")
+    options = parser.parse_args(arguments)
     if "off" in (options.only or []) and not options.earlier:
         parser.error("off needs --earlier")
     parts = options.only or PARTS
-    installed("tools/rdkafka-performance")
+    if not shutil.which("micromamba"):
+        raise MissingRequirement("micromamba is missing, which installs MinIO")
+    if {"throughput", "producers", "off"} & set(parts):
+        installed("tools/rdkafka-performance")
     if "producers" in parts and shutil.which("java"):
-        installed("tools/java-client")
+        installed("tools/setup/java-client")
     enter_namespace()
     proxy = LightStore if options.light else DelayedStore
     with (
-        tempfile.TemporaryDirectory(dir=options.directory) as folder,
-        new_region(options.program, Path(folder), options.delay_ms / 1000, proxy) as region,
+        new_site(options) as site,
+        new_region(options.program, site.folder, options.delay_ms / 1000, proxy) as region,
     ):
         for part in parts:
             getattr(Benchmark(region, options), part)()
-
-
-if __name__ == "__main__":
-    main()
