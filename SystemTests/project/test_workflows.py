@@ -105,10 +105,15 @@ def test_the_chart_has_the_version_of_dmq(system):
     assert chart["version"] == chart["appVersion"] == system.run(system.dmq, "--version").output.split()[1]
 
 
-def tagged_checkout(system, tag="v1.2.3", chart="1.2.3", program="1.2.3", image='echo >"$4"', then="true"):
-    """A repository with tools/release, and stand-ins for the tools that it calls."""
+def tagged_checkout(
+    system, tag="v1.2.3", chart="1.2.3", program="1.2.3", table="dmq 1.2.3", image='echo >"$4"', then="true"
+):
+    """A repository with tools/release, and stand-ins for the tools that build."""
     root = system.new_path("checkout")
+    shutil.copytree(ROOT / "Benchmarks", root / "Benchmarks")
     files = {
+        "README.md": "",
+        "docs/reference/benchmarks.md": f"<!-- tools/bench report: tls -->\n{table}\n<!-- end -->",
         "packaging/helm/dmq/Chart.yaml": f'version: {chart}\nappVersion: "{chart}"',
         "archive/bin/dmq": f"echo dmq {program}",
         "tools/package": 'mkdir "$2" && tar -czf "$2/dmq-1.2.3-linux-test.tar.gz" archive',
@@ -121,6 +126,7 @@ def tagged_checkout(system, tag="v1.2.3", chart="1.2.3", program="1.2.3", image=
         (root / name).write_text(f"#!/bin/sh\n{text}\n")
         (root / name).chmod(0o755)
     shutil.copy(ROOT / "tools/release", root / "tools")
+    shutil.copy(ROOT / "tools/bench", root / "tools")
     commit = "git -c user.name=test -c user.email=test@localhost commit -m test"
     script = f'cd "$0"; git init; git add .; {commit}; git tag {tag}; {then}'
     assert system.run("env", "GIT_CONFIG_GLOBAL=/dev/null", "sh", "-ec", script, root).status == 0
@@ -142,6 +148,8 @@ def test_a_release_has_a_checksum_of_each_file_and_is_not_overwritten(system):
         ({"tag": "v1.2.2"}, "not at the tag v1.2.3"),
         ({"chart": "1.2.2"}, "Chart.yaml has version 1.2.2"),
         ({"program": "1.2.2"}, "prints dmq 1.2.2"),
+        ({"table": "dmq 1.2.2"}, "tls is of dmq 1.2.2"),
+        ({"table": "no figures"}, "tls names no version"),
         ({"then": "touch New.swift"}, "has changes"),
         ({"image": "echo no image; exit 1"}, "no image"),
     ],

@@ -46,7 +46,9 @@ class ScriptTests(unittest.TestCase):
         for line in (f"passed +tests +on {self.commit}\n", "FAILED +seeds", "not run +benchmarks"):
             self.assertRegex(status, line)
         self.shell("rm .build/on-*; tools/check")
-        self.assertEqual(self.calls, ["seeds", "test", "bench", "package", "test-packages", "actionlint"])
+        self.assertEqual(
+            self.calls, ["seeds", "test", *["bench"] * 3, "package", "test-packages", "actionlint"]
+        )
         self.shell("tools/check seeds && tools/check --status")
         self.assertEqual(self.calls, ["seeds", "test"])
 
