@@ -25,6 +25,7 @@ _SMOKE_SIZES = {
     "--total-bytes": "32MiB",
     "--touch-bytes": "0",
     "--partitions": "12",
+    "--records": "10000",
     "--rate": "200",
     "--rates": "2",
 }

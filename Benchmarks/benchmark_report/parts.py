@@ -207,7 +207,7 @@ def _backfill(measured: Measurements) -> str:
 
 
 def _queues(measured: Measurements) -> str:
-    rounds = measured.repeated("queue", "what")
+    rounds = measured.repeated("queue --records 1000000", "what")
     keys = {"records, 1/s": "recordsPerSecond", "CPU per record, µs": "brokerMicrosecondsPerRecord"}
     sides = ["share group", "share group, one stuck record", "consumer group"]
     figures = {figure: [cell(spread(rounds, side, key)) for side in sides] for figure, key in keys.items()}
