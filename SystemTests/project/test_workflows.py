@@ -3,7 +3,6 @@
 import re
 import shutil
 import sys
-from pathlib import Path
 
 import pytest
 import yaml
@@ -62,10 +61,10 @@ def test_every_system_test_is_selected_by_a_workflow(system):
 
 def test_a_test_file_can_be_named_without_its_folder(system):
     """tools/test-upgrade does so, with options that only conftest.py knows."""
-    command = ["env", "--unset=PYTHONPATH", "--chdir", ROOT, sys.executable, "-B", "-m", "pytest", "-n", 1]
-    test = test_the_chart_has_the_version_of_dmq.__name__
-    options = [f"--dmq={system.dmq}", f"--basetemp={system.new_path('run')}"]
-    assert "1 passed" in system.run(*command, *options, f"SystemTests/{Path(__file__).name}::{test}").output
+    command = ["env", "--unset=PYTHONPATH", "--chdir", ROOT, sys.executable, "-B", "-m", "pytest"]
+    options = ["--collect-only", "--quiet", "--assert=plain", "-m", "earlier", f"--earlier={system.dmq}"]
+    finished = system.run(*command, *options, "SystemTests/test_going_back.py")
+    assert finished.status == 0 and "compatibility/test_going_back.py::" in finished.output
 
 
 def test_the_rolling_upgrade_starts_outside_pytest(system):
