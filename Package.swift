@@ -105,7 +105,7 @@ let fuzzerDependencies: [Target.Dependency] = [
 ]
 
 // Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own;
-// tools/long-tests/fuzz sets the variable and has the same files built as a program for libFuzzer.
+// tools/fuzz sets the variable and has the same files built as a program for libFuzzer.
 let fuzzers: Target =
     Context.environment["DMQ_FUZZ"] == nil
     ? .testTarget(

@@ -47,7 +47,7 @@ def test_every_system_test_is_selected_by_a_workflow(system):
     markers = ["not release or kafka or karapace or earlier"]
     for step in steps_of_workflows():
         markers += re.findall(r"tools/system-tests --forbid-skips[\\\s]+-m '(.+)'$", STEPS[step], re.M)
-        markers += re.findall(r"tools/long-tests/guest-tests (\w+)$", STEPS[step], re.M)
+        markers += re.findall(r"tools/testing/guest-tests (\w+)$", STEPS[step], re.M)
     selected = collect("-m", " or ".join(f"({each})" for each in markers))
     assert sorted(collect("-m", "") - selected) == []
     # pytest would overlook a test in a file whose name does not begin with test_.
