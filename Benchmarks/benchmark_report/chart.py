@@ -26,7 +26,7 @@ def latency_chart(measured: Measurements) -> str:
     report = measured.folder / "report.html"
     report.unlink(missing_ok=True)
     subprocess.run([measured.bench, "report", "-o", report, *files], stdout=subprocess.PIPE, check=True)
-    title = f"Acknowledgement latency at {LATENCY_RATE:,} records/s ({measured.versions})"
+    title = f"Acknowledgement latency: one node, {LATENCY_RATE:,} records/s"
     return stand_alone_chart(report.read_text(encoding="utf-8"), "Acknowledgement", title, list(KAFKA_SIDES))
 
 

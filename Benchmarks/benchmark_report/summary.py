@@ -43,7 +43,7 @@ def _leads(rows: list[_Row], kafka: str, dmq: str) -> str:
             name, unit = row.figure.rsplit(", ", 1)
             theirs, ours = (row.medians[side].removesuffix(FULL) for side in (kafka, dmq))
             loads.setdefault(row.load, []).append(f"{name} ({theirs} against {ours} {unit})")
-    leads = "; ".join(f"in {' and '.join(figures)} for *{load}*" for load, figures in loads.items())
+    leads = "; ".join(f"for *{load}* in {', '.join(figures)}" for load, figures in loads.items())
     return f"Kafka is ahead {leads}." if leads else "Kafka is ahead in none of them."
 
 

@@ -90,7 +90,7 @@ class PageTests(unittest.TestCase):
         self.assertEqual(
             re.findall(r"\((.*?)\)", defaults), ["6.00 against 7.00 ms", "1,100 against 900 MB/s"]
         )
-        self.assertEqual(cached, "in lasting throughput (1,100 against 1,000 MB/s) for *no rate limit*.")
+        self.assertEqual(cached, "for *no rate limit* in lasting throughput (1,100 against 1,000 MB/s).")
         self.assertEqual(synced, "in none of them.")
         self.assertIn("dmq 1.2.3, Kafka 4.5.6", text)
 
