@@ -7,6 +7,7 @@ needs Kafka, root or micromamba is skipped without them. What the programs have 
 
 import argparse
 import shutil
+import subprocess
 import sys
 import time
 import traceback
@@ -16,7 +17,7 @@ from pathlib import Path
 from benchmark_report.chart import latency_chart
 from benchmark_report.measurements import LEAST_RUNS, Measurements, describe_machine, kafka_version
 from benchmark_report.pages import CHART, PAGE, README, fill_blocks, with_machine, with_table
-from benchmark_report.parts import BESIDE_KAFKA, OTHER_NAMES, PARTS
+from benchmark_report.parts import BESIDE_KAFKA, OTHER_NAMES, PARTS, PRINTED
 from benchmark_report.summary import summary
 from common import ROOT, BenchmarkError, MissingRequirement
 from common.options import folder, new_parser
@@ -26,7 +27,8 @@ _SMOKE = Path(".build/benchmark-smoke")
 
 
 def _parse(arguments: Sequence[str]) -> argparse.Namespace:
-    parser = new_parser("report", __doc__, [*PARTS, *OTHER_NAMES], rounds=LEAST_RUNS, has_nodes=False)
+    names = [*PARTS, *OTHER_NAMES, *PRINTED]
+    parser = new_parser("report", __doc__, names, rounds=LEAST_RUNS, has_nodes=False)
     add = parser.add_argument
     add("--continue", dest="continues", action="store_true", help="measure only what has not been saved")
     add("--kafka", type=folder, help="an unpacked release of Kafka, to run beside dmq")
@@ -69,7 +71,11 @@ def write_report(options: argparse.Namespace, root: Path) -> None:
     for part in parts:
         start, outcome = time.monotonic(), "written"
         try:
-            _write_part(part, options, root, machine)
+            if part in PRINTED:
+                outcome = "printed, because the page has no table of it"
+                subprocess.run([options.program.with_name("dmq-bench"), *PRINTED[part].split()], check=True)
+            else:
+                _write_part(part, options, root, machine)
         except MissingRequirement as error:
             outcome = f"skipped: {error}"
         except Exception as error:

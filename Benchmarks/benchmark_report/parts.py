@@ -253,3 +253,10 @@ OTHER_NAMES = {
     "storage": "broker",
     "tiering": "backfill",
 }
+# Names that --only takes for benchmarks without a table on the page. Their output is printed.
+PRINTED = {
+    "planner": "planner",
+    "requests": "broker requests",
+    "scrub": f"broker scrub --total-bytes 512MiB {_SHORT}",
+    "mirrors": "broker mirror --durability synced --duration 4s",
+}
