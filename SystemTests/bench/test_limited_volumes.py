@@ -1,12 +1,13 @@
 """The limited volume, and the benchmarks on it. A busy machine only slows it, so times are lower bounds."""
 
+import fcntl
 import json
 import mmap
 import os
 import random
 import shutil
 import signal
-import subprocess
+import struct
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
@@ -17,6 +18,7 @@ from limited_volumes import limited_volume
 from scripts.waiting import eventually
 
 BURST_SECONDS = 0.1
+FITRIM = 0xC0185879
 KEYED = "broker keyed --smoke --json --nodes 1 --pace rate --duration 1s".split()
 
 
@@ -59,18 +61,29 @@ def test_reads_return_what_was_written_and_both_are_limited(system, file_system)
     assert min(writing.seconds, reading.seconds) >= 0.6 - BURST_SECONDS
 
 
-def test_a_discard_erases_its_blocks_and_no_others(system):
-    # Far from what a new file system uses, and not on the borders of pages.
-    position, data = (100 << 30) + (64 << 20), random.Random(1).randbytes(1 << 20)
-    start, end = 512, len(data) - 1024
-    with limited_volume(system) as volume, open(f"/dev/{volume.device.name}", "r+b", 0) as device:
-        os.pwrite(device.fileno(), data, position)
-        os.fsync(device.fileno())
-        limits = ["--offset", str(position + start), "--length", str(end - start)]
-        subprocess.run(["fallocate", "--punch-hole", *limits, device.name], check=True)
-        os.posix_fadvise(device.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        found = os.pread(device.fileno(), len(data), position)
-    assert found == data[:start] + bytes(end - start) + data[end:]
+def test_a_trim_erases_deleted_files_and_no_others(system):
+    kept, deleted = random.Random(1).randbytes(100_000), b"deleted!" * 100_000
+
+    def is_on_device(volume):
+        with open(f"/dev/{volume.device.name}", "rb") as device:
+            os.posix_fadvise(device.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            return deleted[:4096] in device.read(16 << 20)
+
+    def trim(volume):
+        volume.sync()
+        folder = os.open(volume.path, os.O_RDONLY)
+        fcntl.ioctl(folder, FITRIM, struct.pack("QQQ", 0, 16 << 20, 0))
+        os.close(folder)
+
+    with limited_volume(system, "100000,1000,0") as volume:
+        write_synced(volume.path / "deleted", deleted)
+        write_synced(volume.path / "kept", kept)
+        assert is_on_device(volume)
+        (volume.path / "deleted").unlink()
+        # XFS frees the blocks of a file in the background.
+        eventually(lambda: trim(volume) or not is_on_device(volume))
+        volume.evict("kept")
+        assert (volume.path / "kept").read_bytes() == kept
 
 
 def test_requests_are_limited_and_overlap(system):
