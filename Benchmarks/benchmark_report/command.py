@@ -59,6 +59,14 @@ def _write_part(part: str, options: argparse.Namespace, root: Path, machine: str
         (root / CHART).write_text(latency_chart(measured), encoding="utf-8")
 
 
+def _print_part(part: str, options: argparse.Namespace) -> None:
+    words = PRINTED[part].split()
+    if words[0] == "broker":
+        words += ["--directory", str(options.directory), "--repeat", str(options.repeat)]
+        words += ["--smoke"] if options.smoke else []
+    subprocess.run([options.program.with_name("dmq-bench"), *words], check=True)
+
+
 def write_report(options: argparse.Namespace, root: Path) -> None:
     """Rewrites the pages below `root`."""
     parts, machine = options.only or list(PARTS), describe_machine(options.directory)
@@ -73,7 +81,7 @@ def write_report(options: argparse.Namespace, root: Path) -> None:
         try:
             if part in PRINTED:
                 outcome = "printed, because the page has no table of it"
-                subprocess.run([options.program.with_name("dmq-bench"), *PRINTED[part].split()], check=True)
+                _print_part(part, options)
             else:
                 _write_part(part, options, root, machine)
         except MissingRequirement as error:

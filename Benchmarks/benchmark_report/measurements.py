@@ -71,6 +71,7 @@ class Measurements:
     def __init__(self, options: argparse.Namespace, folder: Path, machine: str, kafka: Path | None) -> None:
         self.folder, self.bench = folder, options.program.with_name("dmq-bench")
         self._options, self._kafka, self._file = options, kafka, folder / "outputs.json"
+        self.is_smoke: bool = options.smoke
         self.versions = subprocess.check_output([options.program, "--version"], text=True).strip()
         self.versions += f", Kafka {kafka_version(kafka)}" if kafka else ""
         self._conditions = f"{self.versions} with {options.repeat} rounds on {machine}"

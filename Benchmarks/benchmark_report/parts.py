@@ -5,7 +5,7 @@ import shutil
 from collections.abc import Callable, Iterable, Sequence
 
 from benchmark_report.measurements import Comparison, Measurements
-from common import MissingRequirement
+from common import BenchmarkError, MissingRequirement
 from common.rounds import Round, ratio, spread
 from common.tables import Spread, cell, table
 
@@ -89,7 +89,10 @@ def _need_volumes() -> None:
 
 def _latency(measured: Measurements) -> str:
     options = f"--workload keyed --rate {LATENCY_RATE} --warm-up 2s --duration 10s --touch-bytes 0"
-    return _beside_kafka(measured, f"{LATENCY_RATE:,} records/s", options, _P50, _P99, _DELIVERY, _MEMORY)
+    text = _beside_kafka(measured, f"{LATENCY_RATE:,} records/s", options, _P50, _P99, _DELIVERY, _MEMORY)
+    if FULL in text and not measured.is_smoke:
+        raise BenchmarkError("a broker and its load have filled the cores, so a chart would show the machine")
+    return text
 
 
 def _kafka(measured: Measurements) -> str:

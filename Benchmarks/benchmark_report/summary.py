@@ -22,18 +22,29 @@ class _Row(NamedTuple):
     figure: str
     # The text of each side's median, with the mark of full cores.
     medians: dict[str, str]
+    # The lowest and the highest run of each side.
+    ranges: dict[str, tuple[float, float]]
     is_shown: bool
 
     def is_ahead(self, side: str, other: str) -> bool:
         own, others = (float(self.medians[one].removesuffix(FULL).replace(",", "")) for one in (side, other))
         return own > others if self.figure.endswith("MB/s") else own < others
 
+    def overlaps(self, side: str, other: str) -> bool:
+        return self.ranges[side][0] <= self.ranges[other][1] and self.ranges[other][0] <= self.ranges[side][1]
+
+
+def _range(cell: str) -> tuple[float, float]:
+    values = [float(text.replace(",", "")) for text in re.findall(r"[\d,]+(?:\.\d+)?", cell)]
+    return min(values), max(values)
+
 
 def _rows(name: str, block: str) -> Iterator[_Row]:
     lines = [[cell.strip() for cell in line.split("|")[1:-1]] for line in re.findall(r"^\|.*", block, re.M)]
     for _, figure, *cells in lines[2:]:
         medians = {side: re.sub(r" \(.*\)", "", cell) for side, cell in zip(lines[0][2:], cells, strict=True)}
-        yield _Row(lines[2][0], figure, medians, figure in _SHOWN[name])
+        ranges = dict(zip(medians, map(_range, cells), strict=True))
+        yield _Row(lines[2][0], figure, medians, ranges, figure in _SHOWN[name])
 
 
 def _leads(rows: list[_Row], kafka: str, dmq: str) -> str:
@@ -41,8 +52,9 @@ def _leads(rows: list[_Row], kafka: str, dmq: str) -> str:
     for row in rows:
         if row.is_ahead(kafka, dmq):
             name, unit = row.figure.rsplit(", ", 1)
-            theirs, ours = (row.medians[side].removesuffix(FULL) for side in (kafka, dmq))
-            loads.setdefault(row.load, []).append(f"{name} ({theirs} against {ours} {unit})")
+            doubt = ", but the runs overlap" if row.overlaps(kafka, dmq) else ""
+            values = f"{row.medians[kafka]} against {row.medians[dmq]} {unit}{doubt}"
+            loads.setdefault(row.load, []).append(f"{name} ({values})")
     leads = "; ".join(f"for *{load}* in {', '.join(figures)}" for load, figures in loads.items())
     return f"Kafka is ahead {leads}." if leads else "Kafka is ahead in none of them."
 

@@ -34,9 +34,9 @@ def comparison_with_kafka(part, medians):
 
     def figure(name, _unit):
         values = zip(["dmq", "Kafka", "baseline", "Kafka, synced"], medians.get(name, [0.1] * 4), strict=True)
-        return {side: Spread(value, value / 2, value * 2) for side, value in values}
+        return {side: Spread(value, value * 0.95, value * 1.05) for side, value in values}
 
-    measured = mock.Mock(versions="dmq 1.2.3, Kafka 4.5.6")
+    measured = mock.Mock(versions="dmq 1.2.3, Kafka 4.5.6", is_smoke=False)
     measured.beside_kafka.return_value = mock.Mock(figure=figure)
     return PARTS[part](measured)
 
@@ -90,17 +90,22 @@ class PageTests(unittest.TestCase):
         self.assertEqual(
             re.findall(r"\((.*?)\)", defaults), ["6.00 against 7.00 ms", "1,100 against 900 MB/s"]
         )
-        self.assertEqual(cached, "for *no rate limit* in lasting throughput (1,100 against 1,000 MB/s).")
+        self.assertEqual(
+            cached,
+            "for *no rate limit* in lasting throughput (1,100 against 1,000 MB/s, but the runs overlap).",
+        )
         self.assertEqual(synced, "in none of them.")
         self.assertIn("dmq 1.2.3, Kafka 4.5.6", text)
 
-    def test_a_side_that_fills_the_cores_is_marked(self):
+    def test_a_side_that_fills_the_cores_is_marked_and_gets_no_chart(self):
         half = len(os.sched_getaffinity(0)) * 0.45
         cores = {"cores of the brokers": [0, half, 0, half], "cores of the load": [half, half, 0, 0]}
-        table = comparison_with_kafka("latency", cores)
+        with self.assertRaisesRegex(BenchmarkError, "filled the cores"):
+            comparison_with_kafka("latency", cores)
+        table = comparison_with_kafka("kafka", cores)
         for text in (
             table,
-            summary(page_of(machine="Machine: A.", **dict.fromkeys(BESIDE_KAFKA, "") | {"latency": table})),
+            summary(page_of(machine="Machine: A.", **dict.fromkeys(BESIDE_KAFKA, "") | {"kafka": table})),
         ):
             marked = {column for (_, _, column), one in table_cells(text).items() if one.endswith(FULL)}
             self.assertEqual(marked, {"Kafka, page cache (default)"})

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import re
 import struct
 import time
 from collections import Counter
@@ -16,6 +17,7 @@ from kafka_installation import KafkaInstallation
 from scripts.ports import free_port
 from scripts.waiting import eventually
 
+SHARE_FETCH, SHARE_ACKNOWLEDGE = 78, 79
 SMALL = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
 SHAPES = {
     "group": [],
@@ -25,7 +27,8 @@ SHAPES = {
     "transactional queue": ["--set", "transactionDurationMs=100", "--set", "subscriptionType=share"],
 }
 # Consumers that fetch every 3 s, from logs that keep a fraction of that.
-LATE = each("-X", {"fetch.min.bytes": 100_000_000, "fetch.max.wait.ms": 3000})
+LATE_MILLISECONDS = 3000
+LATE = each("-X", {"fetch.min.bytes": 100_000_000, "fetch.max.wait.ms": LATE_MILLISECONDS})
 RETENTION = each("--topic-config", {"retention.ms": 300, "segment.ms": 200}) + LATE
 KEYS = each("--set", {"keyDistributor": "KEY_ROUND_ROBIN", "keyCount": 10})
 COMPACTION = KEYS + LATE + each("--topic-config", {"cleanup.policy": "compact", "segment.ms": 200})
@@ -60,6 +63,18 @@ class Node:
         self.listeners[f"PROXY{len(self.listeners)}"] = (f"127.0.0.1:{port}", address)
         return address
 
+    def holding_fetches_until_it_cleans(self):
+        """An address at which the fetches with the wait time of `LATE` come too late."""
+
+        def answer(request, ask):
+            if api_key(request) == FETCH and struct.pack(">i", LATE_MILLISECONDS) in request[12:48]:
+                eventually(
+                    lambda: len(re.findall("log compacted|segments deleted", self.log.read_text())) > 1
+                )
+            return ask(request)
+
+        return self.behind_proxy(answer)
+
     def start(self):
         own, advertised = (
             ",".join(f"{name}://{pair[side]}" for name, pair in self.listeners.items()) for side in (0, 1)
@@ -71,7 +86,8 @@ class Node:
         if self.kafka:
             self.process = self.kafka.start_node(settings | self._kafka_settings(own))
         else:
-            self.process = self.system.broker(settings, self.data).process
+            broker = self.system.broker(settings, self.data)
+            self.process, self.log = broker.process, broker.log
 
     def _kafka_settings(self, listeners):
         self.controller = getattr(self, "controller", f"127.0.0.1:{free_port()}")
@@ -84,6 +100,7 @@ class Node:
             "controller.quorum.voters": f"1@{self.controller}",
             "log.dirs": self.data,
             "log.initial.task.delay.ms": 0,
+            "log.segment.delete.delay.ms": 100,
             "share.coordinator.state.topic.num.partitions": 1,
             **{f"{topic}.replication.factor": 1 for topic in replicated},
             **{f"{topic}.min.isr": 1 for topic in replicated[1:]},
@@ -92,6 +109,11 @@ class Node:
     def kill(self):
         self.process.kill()
         self.process.wait()
+
+    def written_topics(self):
+        command = [self.system.dmq, "kafka-get-offsets", "--bootstrap-server", self.address]
+        ends = re.findall(r"^([a-z].*):\d+:(\d+)$", self.system.run(*command).output, re.M)
+        return {topic for topic, end in ends if int(end)}
 
     def stored_stamps(self, prefix):
         """How often the log of a run with one partition has each producer's sequence number."""
@@ -124,24 +146,25 @@ def test_records_behind_a_quota_are_unread(system, node):
 @pytest.mark.seconds(15)
 @pytest.mark.parametrize("cleaning", [RETENTION, COMPACTION], ids=["retention", "compaction"])
 def test_records_that_are_deleted_before_they_are_read_are_not_lost(system, node, cleaning):
+    address = node.holding_fetches_until_it_cleans()
     node.start()
-    result = bench(system, *load(4, node.address, *cleaning)).result
+    result = bench(system, *load(3, address, *cleaning)).result
     assert verdict(result) == CLEAN
     assert result["check"]["deleted"] == result["written"]["records"] - result["read"]["records"] > 0
 
 
 @pytest.mark.seconds(10)
 def test_jobs_that_come_again_after_a_crash_are_not_repeated(system, node):
-    """The proxy keeps the acknowledgements of the first seconds from the broker, as a crash can."""
-    share_acknowledge, share_fetch, deliveries = 79, 78, []
+    """The broker is killed just before the first acknowledgement reaches it."""
+    deliveries = []
 
     def answer(request, ask):
-        if api_key(request) in (share_acknowledge, share_fetch) and len(deliveries) == 1:
+        if api_key(request) in (SHARE_ACKNOWLEDGE, SHARE_FETCH) and len(deliveries) == 1:
             deliveries.append("cut")
             node.kill()
             node.start()
         response = ask(request)
-        if api_key(request) == share_fetch and DIGITS in response:
+        if api_key(request) == SHARE_FETCH and DIGITS in response:
             deliveries.append(response)
         return response
 
@@ -152,11 +175,40 @@ def test_jobs_that_come_again_after_a_crash_are_not_repeated(system, node):
     assert any("delivered again" in note for note in result["notes"])
 
 
+def test_a_queue_is_read_on_after_an_unexpected_error(system, node):
+    fetches = []
+
+    def answer(request, ask):
+        response = ask(request)
+        if api_key(request) != SHARE_FETCH or fetches:
+            return response
+        fetches.append(request)
+        # The error code follows the header and the throttle time.
+        return response[:13] + struct.pack(">h", -1) + response[15:]
+
+    address = node.behind_proxy(answer)
+    node.start()
+    result = bench(system, *load(1, address, *SHAPES["queue"])).result
+    assert verdict(result) == CLEAN and any("UNKNOWN_SERVER_ERROR" in note for note in result["notes"])
+
+
 @pytest.mark.seconds(8)
 @pytest.mark.parametrize("shape", ["group", "transactions"])
 def test_records_that_the_log_loses_after_they_were_read_are_lost(system, node, shape):
     node.start()
-    run = Run(system, *load(4, node.address, "--set", "partitionsPerTopic=1", "--keep-topics", "--prefix", "cut", *SHAPES[shape]))
+    run = Run(
+        system,
+        *load(
+            4,
+            node.address,
+            "--set",
+            "partitionsPerTopic=1",
+            "--keep-topics",
+            "--prefix",
+            "cut",
+            *SHAPES[shape],
+        ),
+    )
     eventually(lambda: is_writing(system, node.address))
     node.process.terminate()
     node.process.wait()
@@ -196,9 +248,10 @@ def test_records_that_a_fetch_has_skipped_fail_the_run_but_are_not_lost(system, 
 
 @pytest.mark.seconds(12)
 def test_machines_agree_on_what_was_deleted(system, node):
+    address = node.holding_fetches_until_it_cleans()
     node.start()
     options = [*RETENTION, "--machines", 2, "--set", "consumerPerSubscription=2"]
-    runs = [Run(system, *load(4, node.address, *options), "-o", f"{number}.json") for number in range(2)]
+    runs = [Run(system, *load(3, address, *options), "-o", f"{number}.json") for number in range(2)]
     first, second = (run.wait().result for run in runs)
     assert first["check"] == second["check"] and verdict(first) == CLEAN
     assert first["check"]["deleted"] == first["written"]["records"] - first["read"]["records"] > 0
@@ -226,6 +279,8 @@ def test_no_verdict_is_false_under_kills_quotas_and_retention(system, node, requ
 
     def start(name, address, *options):
         own = ["--prefix", name.replace(" ", "-"), "--keep-topics", "-o", system.new_path("result.json")]
+        # A busy machine may take more than a minute to start Kafka again.
+        own += each("-X", {"default.api.timeout.ms": 500_000, "delivery.timeout.ms": 500_000})
         return Run(system, *load(25 if node.kafka else 12, address, *own, *options))
 
     sound = {
@@ -237,6 +292,7 @@ def test_no_verdict_is_false_under_kills_quotas_and_retention(system, node, requ
         for cheat, address in addresses.items()
     }
     eventually(lambda: all(cheater.request for cheater in cheaters.values()))
+    eventually(lambda: len(node.written_topics()) == len(sound) + len(cheated))
     for _ in range(chance.randint(1, 2)):
         time.sleep(chance.uniform(2, 5))
         node.kill()

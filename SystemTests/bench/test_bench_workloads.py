@@ -272,11 +272,12 @@ def test_a_signal_on_one_machine_ends_the_run_on_all(system):
 def test_a_machine_keeps_its_result_when_the_other_one_dies(system, dies_first):
     """The first machine is the one with the lower ID. It removes the topics."""
     broker = system.broker()
-    words = ["run", "latency", "--machines", 2, "--duration", "1h", "--warm-up", "0s", "--set", "messageSize=30"]
+    words = ["run", "keyed", "--machines", 2, "--duration", "1h", "--warm-up", "0s", "--rate", 1000]
+    words += each("--set", {"messageSize": 30, "partitionsPerTopic": 4})
     meeting, runs, ids = MeetingTopic(system, broker.address), [], []
     for number in range(2):
         runs.append(Run(system, *words, "--json", "-o", f"{number}.json", "-b", broker.address))
-        ids += eventually(lambda: {int(one) for one in meeting.senders(0)} - set(ids))
+        ids.extend(eventually(lambda: {int(one) for one in meeting.senders(0)} - set(ids)))
     eventually(lambda: is_writing(system, broker.address))
     victim = ids.index(min(ids) if dies_first else max(ids))
     runs[victim].signal(signal.SIGKILL)

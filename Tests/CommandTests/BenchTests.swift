@@ -190,7 +190,6 @@ struct BenchTests {
         #expect(text.contains("2000"))
         #expect(text.contains("0.80"))
         #expect(text.contains(">= 0.9 x C MISSED"))
-        #expect(!comparison.meetsTargets)
         let json = try JSONSerialization.jsonObject(with: Data(Report.json(comparison).utf8))
         let object = try #require(json as? [String: Any])
         let listed = try #require(object["figures"] as? [[String: Any]])

@@ -193,7 +193,4 @@ struct Comparison {
     }
 
     func target(of figure: Figure) -> Target? { targets.first { $0.metricName == figure.metric.name } }
-
-    /// Whether every target is met.
-    var meetsTargets: Bool { figures.allSatisfy { target(of: $0)?.isMet(by: $0) ?? true } }
 }

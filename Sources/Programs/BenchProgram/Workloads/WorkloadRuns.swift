@@ -13,8 +13,12 @@ struct WorkloadRuns {
 
     /// The topics and groups of a run begin with it.
     static let prefix = "workload"
-    /// Kafka's warm-up has so many runs, so that a disk need not hold all of it.
-    private static let warmUpRunCount = 3
+    private static let kafkaSynced = ["--topic-config", "flush.messages=1"]
+    /// The runs of Kafka's warm-up, of which a disk holds one at a time. The JVM compiles what it has run often,
+    /// so a light load is raised at first. The last run lets it settle on the measured one.
+    private static let warmUps = [
+        (speed: 5, isSynced: false), (speed: 5, isSynced: true), (speed: 1, isSynced: false),
+    ]
 
     init(
         _ options: BrokerOptions, nodeCount: Int, settings: [String] = [], arguments: [String],
@@ -69,10 +73,9 @@ struct WorkloadRuns {
         let baselineFile = options.keyed.baselineServer == nil ? "dmq-page-cache" : "other"
         var sides = Sides(ours: side("dmq", on: plan.start), baseline: side(baselineFile, on: baseline.start))
         if let kafka = try options.keyed.kafka.map(startKafka) {
-            let synced = ["--topic-config", "flush.messages=1"]
             sides.references = [
                 Reference(name: "Kafka", run: side("kafka") { kafka }),
-                Reference(name: "Kafka, synced", run: side("kafka-synced", synced) { kafka }),
+                Reference(name: "Kafka, synced", run: side("kafka-synced", Self.kafkaSynced) { kafka }),
             ]
         }
         return sides
@@ -82,22 +85,28 @@ struct WorkloadRuns {
     private func startKafka(_ installation: KafkaInstallation) throws -> TestedCluster {
         var plan = plan
         plan.program = .kafka(installation)
-        // By default Kafka deletes nothing in its first 30 seconds, and each file a minute late.
-        plan.settings = ["log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=0"] + plan.settings
+        // By default Kafka deletes nothing in its first 30 seconds, and each file a minute late. Without any
+        // delay it would look for files a thousand times a second.
+        plan.settings = ["log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=1000"] + plan.settings
         let kafka = try plan.start()
-        let time = options.suite.isSmoke ? options.duration : KafkaInstallation.warmUp / Self.warmUpRunCount
-        for _ in 0..<(options.suite.isSmoke ? 1 : Self.warmUpRunCount) {
-            _ = try run(["--warm-up", "0s", "--duration", time.asOption], on: kafka) { try $0.measure() }
+        let time = options.suite.isSmoke ? options.duration : KafkaInstallation.warmUp / Self.warmUps.count
+        for (speed, isSynced) in Self.warmUps.suffix(options.suite.isSmoke ? 1 : Self.warmUps.count) {
+            let more = ["--warm-up", "0s", "--duration", time.asOption] + (isSynced ? Self.kafkaSynced : [])
+            _ = try run(more, speed: speed, on: kafka) { try $0.measure() }
         }
         return kafka
     }
 
     /// Leaves no dirty pages and no deletions that would disturb the next run.
-    private func run(_ more: [String], on cluster: TestedCluster, _ body: (GeneratedLoad) throws -> Sample)
+    /// - Parameter speed: multiplies the workload's rate.
+    private func run(
+        _ more: [String], speed: Int = 1, on cluster: TestedCluster, _ body: (GeneratedLoad) throws -> Sample
+    )
         throws -> Sample
     {
         try cluster.syncFileSystems()
-        let load = try TrafficOptions(workload: arguments + cluster.access(isSecure: plan.hasTLS) + more)
+        var load = try TrafficOptions(workload: arguments + cluster.access(isSecure: plan.hasTLS) + more)
+        load.rate = load.rate.map { $0 * speed }
         let sample = try GeneratedLoad.run(load, on: cluster, body)
         if cluster.speaksDMQ { return sample }
         cluster.timeoutNanoseconds = 600_000_000_000

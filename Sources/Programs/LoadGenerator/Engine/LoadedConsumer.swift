@@ -1,5 +1,6 @@
 import Base
 @_spi(Commands) import DMQClient
+internal import KafkaProtocol
 import RecordFormat
 
 /// A consumer of the load, with its own connections.
@@ -122,7 +123,7 @@ final class LoadedConsumer: Sendable {
         let decompressor = Decompressor()
         while !Task.isCancelled {
             while isHeld { try await client.pause(milliseconds: Self.heldMilliseconds) }
-            guard let batch = try await consumer.fetch(milliseconds: nil) else { continue }
+            guard let batch = try await fetch(consumer) else { continue }
             try subscription.receive(
                 from: batch.partition, offsets: batch.offsets, hasGaps: batch.hasGaps, tally
             ) { delivery in
@@ -132,6 +133,17 @@ final class LoadedConsumer: Sendable {
                 }
             }
             consumer.accept(batch)
+        }
+    }
+
+    /// Kafka can fail a fetch that meets the deletion of a segment. Its own client then goes on too.
+    private func fetch(_ consumer: ShareConsumer) async throws(ClientError) -> ShareBatch? {
+        do {
+            return try await consumer.fetch(milliseconds: nil)
+        } catch {
+            guard error.code == .unknownServerError else { throw error }
+            tally.add(1, to: .failedFetches)
+            return nil
         }
     }
 

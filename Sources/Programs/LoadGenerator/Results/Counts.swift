@@ -24,6 +24,8 @@ struct Counts: Sendable {
         case logUnread, logUnseen, logDeleted
         /// Offsets that a subscription has read, and that the log no longer has, or has with another record.
         case truncated
+        /// Fetches of a queue that were repeated after an unexpected error of a broker.
+        case failedFetches
         /// Consumers that have ended with an error.
         case failedConsumers
         /// Partitions that members of groups have, and the members that have any.

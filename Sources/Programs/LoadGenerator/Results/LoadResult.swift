@@ -81,6 +81,9 @@ package struct LoadResult: Sendable {
         if check != nil, total[.failed] > 0 {
             notes.append("\(grouped(total[.failed])) records have failed, and can hide as many lost ones")
         }
+        if total[.failedFetches] > 0 {
+            notes.append("\(grouped(total[.failedFetches])) fetches were repeated after UNKNOWN_SERVER_ERROR")
+        }
         if total[.foreign] > 0 {
             notes.append("others write to the topic too; their \(total[.foreign]) records are not counted")
         }
