@@ -183,7 +183,7 @@ def test_all_producers_share_one_budget_of_memory(system):
     assert int(peak[1]) < 200 << 10
 
 
-@pytest.mark.seconds(20)
+@pytest.mark.seconds(12)
 @pytest.mark.parametrize("fate", [signal.SIGKILL, signal.SIGSTOP])
 def test_an_interrupted_run_ends_without_its_broker_and_names_its_topics(system, fate):
     broker = system.broker()
@@ -193,7 +193,8 @@ def test_an_interrupted_run_ends_without_its_broker_and_names_its_topics(system,
     (topic,) = names(system, broker.address, "topic")
     broker.process.send_signal(fate)
     run.signal(signal.SIGINT)
-    run.process.wait(55)
+    # The waits take up to 15 s, and each step of a clean-up would add 10 s.
+    run.process.wait(23)
     assert f"topic {topic} and its siblings may remain" in run.wait(130).errors
 
 

@@ -44,6 +44,8 @@ final class Conductor {
     private(set) var meetingFailure: String?
     /// Whether any machine has got a signal.
     private(set) var isInterrupted = false
+    /// Whether a machine has given up a wait since then.
+    private(set) var hasWaitedInVain = false
     private let isSignalled: @Sendable () -> Bool
     private let status: StatusLine?
 
@@ -112,6 +114,7 @@ final class Conductor {
         let all = await withMeeting { try await $0.gather(own.write) }
         let sum = all?.reduce(Counts()) { $0 + Counts($1) } ?? own
         if sum[.interrupted] > 0 { isInterrupted = true }
+        if isInterrupted, sum[.impatient] > 0 { hasWaitedInVain = true }
         return sum
     }
 

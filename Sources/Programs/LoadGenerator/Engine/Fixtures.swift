@@ -73,6 +73,9 @@ final class Fixtures: Sendable {
     /// - Returns: what remains, and why.
     func remove() async -> [String] { await topics.remove(after: removeGroups) }
 
+    /// - Returns: what remains.
+    func leave(because error: any Error) -> [String] { topics.leave(because: error) }
+
     private func removeGroups() async -> [String] {
         let problems = Locked<[String]>([])
         try? await concurrently(groups.withLock { $0 }, limit: Self.concurrentCount) { [admin] name in

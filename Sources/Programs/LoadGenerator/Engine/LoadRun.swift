@@ -1,6 +1,5 @@
 import Base
 @_spi(Commands) import DMQClient
-import RecordFormat
 import SystemIO
 internal import TextFormats
 
@@ -12,6 +11,8 @@ package final class LoadRun {
     private static let leadNanoseconds: (alone: UInt64, together: UInt64) = (3_000_000, 300_000_000)
     private static let meetingAttemptCount = 5
     private static let firstContactMilliseconds: Int64 = 15_000
+    /// For a cluster that has already let the grace time of an interruption pass.
+    private static let lastContactMilliseconds: Int64 = 3_000
 
     private let setup: LoadSetup
     private let client: Client
@@ -21,8 +22,7 @@ package final class LoadRun {
     private let meetingPlace: MeetingPlace
 
     private var opened: (run: RunState, fleet: Fleet, cluster: ClusterFacts)?
-    /// Where the partitions end that a run without producers reads.
-    private var ends: [[TopicPartition: Offset]] = []
+    private var extent = TopicExtent()
     /// Nil if it is unknown how often each record is to be read.
     private var audit: Audit?
     /// Whether this machine makes the topics and removes them.
@@ -91,36 +91,22 @@ package final class LoadRun {
         try await conductor.together("creating topics") {
             if isFirst { try await fixtures.create(run, settings) }
         }
-        let isolation = settings.group.fetching.isolation
-        let (cluster, begins, ends) = try await conductor.together("connecting") {
-            let workload = run.workload
+        let (cluster, extent) = try await conductor.together("connecting") {
             let topic = try await client.topic(run.topic(0), milliseconds: settings.access.apiMilliseconds)
-            let cluster = await ClusterFacts(client, topic, hasKeys: workload.keys != nil)
-            let isShared = workload.stampSize != .none && workload.namedTopic != nil
-            let begins = try await client.offsets(
-                isShared ? topic.topicPartitions : [], .latest, isolation: isolation)
-            let ends = workload.writes ? [:] : try await Self.ends(of: topic, client, workload, settings)
-            let partitions = topic.topicPartitions.filter { workload.awaitsRecords || ends[$0] != nil }
-            try fleet.openConsumers(cluster, partitions: partitions)
-            if workload.writes { try await fleet.startReading(at: .latest) }
+            let cluster = await ClusterFacts(client, topic, hasKeys: run.workload.keys != nil)
+            let extent = try await TopicExtent(topic, client, run.workload, settings)
+            try fleet.openConsumers(cluster, partitions: extent.partitions)
+            if run.workload.writes { try await fleet.startReading(at: .latest) }
             try await fleet.openProducers(isCompressed: cluster.compresses)
-            return (cluster, begins.mapValues(\.offset), ends)
+            return (cluster, extent)
         }
-        opened = (run, fleet, cluster)
-        let (isAssigned, memberCount) = (workload.reading == .assigned, workload.consumersPerSubscription)
-        if workload.stampSize != .none, !isAssigned || memberCount <= cluster.partitionCount {
-            audit = Audit(
-                LogInspection(run: run, settings: settings, cluster: cluster, begins: begins), fleet,
-                conductor)
-        }
-        let partitions = (0..<cluster.partitionCount).map {
-            TopicPartition(topic: run.topic(0), partition: Int32($0))
-        }
-        .filter { workload.awaitsRecords || ends[$0] != nil }
-        self.ends = (0..<(isAssigned ? memberCount : 1)).map { place in
-            guard isAssigned else { return ends }
-            let own = LoadedConsumer.share(of: partitions, place: place, count: memberCount)
-            return Dictionary(uniqueKeysWithValues: own.compactMap { key in ends[key].map { (key, $0) } })
+        (opened, self.extent) = ((run, fleet, cluster), extent)
+        let readsOnce =
+            workload.reading != .assigned || workload.consumersPerSubscription <= cluster.partitionCount
+        if workload.stampSize != .none, readsOnce {
+            let inspection = LogInspection(
+                run: run, settings: settings, cluster: cluster, begins: extent.begins)
+            audit = Audit(inspection, fleet, conductor)
         }
         if workload.writes, workload.reading == .group {
             try await awaitGroups(fleet, cluster.partitionCount)
@@ -148,22 +134,6 @@ package final class LoadRun {
                 throw LoadError.interrupted
             }
         }
-    }
-
-    /// Where the partitions end that have records to read.
-    private static func ends(
-        of topic: TopicDescription, _ client: Client, _ workload: Workload, _ settings: ClientSettings
-    ) async throws -> [TopicPartition: Offset] {
-        let (partitions, isolation) = (topic.topicPartitions, settings.group.fetching.isolation)
-        var begins = try await client.offsets(partitions, .earliest).mapValues(\.offset)
-        if let group = workload.namedGroup {
-            begins.merge(try await Admin(client).groupOffsets(of: group).mapValues(\.offset)) { max($0, $1) }
-        }
-        let ends = try await client.offsets(partitions, .latest, isolation: isolation).mapValues(\.offset)
-            .filter { $0.value > begins[$0.key] ?? .zero }
-        guard ends.isEmpty, !workload.awaitsRecords else { return ends }
-        let rest = workload.namedGroup.map { " after the offsets of group \($0)" } ?? ""
-        throw LoadError.cluster("topic \(topic.name) is empty\(rest): produce first")
     }
 
     private func awaitGroups(_ fleet: Fleet, _ partitionCount: Int) async throws {
@@ -242,7 +212,7 @@ package final class LoadRun {
         let broker = try setup.brokerPID.map { try ProcessorTime.of(pid: $0) }
 
         var result =
-            workload.writes ? await phase.write() : await phase.read(until: ends)
+            workload.writes ? await phase.write() : await phase.read(until: extent.ends(of: workload))
         result.client = .ofThisProcess() - own
         if let pid = setup.brokerPID, let broker {
             result.broker = (try? ProcessorTime.of(pid: pid)).map { $0 - broker }
@@ -300,26 +270,48 @@ package final class LoadRun {
     /// - Returns: what the run has left behind in the cluster, and why.
     @discardableResult
     package func close() async -> [String] {
-        if let fleet = opened?.fleet {
-            // Groups can only be deleted when their members on all machines have left.
-            await conductor.finish("leaving groups") { await fleet.closeConsumers() }
-            await fleet.close()
-        }
         let hasMadeMeeting = !meetingPlace.topics.names.isEmpty
-        await conductor.leaveMeeting(waits: hasMadeMeeting)
-        var problems = await meetingPlace.topics.remove()
-        if !setup.keepsTopics { problems += await fixtures.remove() }
-        if conductor.meetingFailure != nil, let prefix = opened?.run.prefix {
-            if !isFirst, !setup.keepsTopics {
+        var problems: [String]
+        if conductor.isInterrupted, let error = await silence() {
+            problems = meetingPlace.topics.leave(because: error)
+            if !setup.keepsTopics { problems += fixtures.leave(because: error) }
+            await conductor.meeting?.close()
+            await opened?.fleet.close()
+        } else {
+            if let fleet = opened?.fleet {
+                // Groups can only be deleted when their members on all machines have left.
+                await conductor.finish("leaving groups") { await fleet.closeConsumers() }
+                await fleet.close()
+            }
+            await conductor.leaveMeeting(waits: hasMadeMeeting)
+            problems = await meetingPlace.topics.remove()
+            if !setup.keepsTopics { problems += await fixtures.remove() }
+        }
+        if conductor.meetingFailure != nil {
+            if !isFirst, let prefix = ownPrefix {
                 problems.append(
-                    "the first machine removes the topics and groups that begin with \(prefix); they remain if it has died"
-                )
+                    "the topics and groups that begin with \(prefix) remain if machine 1 has died")
             }
             if !hasMadeMeeting { problems.append("topic \(meetingTopic) may remain") }
         }
         conductor.eraseStatus()
         await client.close()
         return problems
+    }
+
+    /// Why the cluster does not answer. Each step of the clean-up would then wait for it again.
+    private func silence() async -> ClientError? {
+        guard opened != nil && workload.namedTopic == nil || !meetingPlace.topics.names.isEmpty else {
+            return nil
+        }
+        let milliseconds =
+            conductor.hasWaitedInVain ? Self.lastContactMilliseconds : OwnTopics.probeMilliseconds
+        do throws(ClientError) {
+            _ = try await Admin(client).within(milliseconds: milliseconds).describeTopics([])
+            return nil
+        } catch {
+            return error
+        }
     }
 }
 

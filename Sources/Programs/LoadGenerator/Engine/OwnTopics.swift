@@ -93,12 +93,12 @@ final class OwnTopics: Sendable {
     /// - Parameter users: removes what uses the topics, and returns its problems.
     /// - Returns: what remains, and why.
     func remove(after users: () async -> [String] = { [] }) async -> [String] {
-        guard let first = topics.withLock({ $0.first }) else { return [] }
+        if names.isEmpty { return [] }
         do {
             _ = try await admin.within(milliseconds: Self.probeMilliseconds).describeTopics([])
             _ = try await lastCreation.withLock { $0 }?.value
         } catch {
-            return ["topic \(first) and its siblings may remain: \(error)"]
+            return leave(because: error)
         }
         var problems = await users()
         let names = topics.withLock { exchange(&$0, with: []) }
@@ -115,6 +115,11 @@ final class OwnTopics: Sendable {
         }
         await purge(Set(names))
         return problems
+    }
+
+    /// - Returns: what remains.
+    func leave(because error: any Error) -> [String] {
+        names.prefix(1).map { "topic \($0) and its siblings may remain: \(error)" }
     }
 
     /// Empty if the subject is gone already.

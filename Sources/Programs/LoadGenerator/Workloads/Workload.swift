@@ -65,8 +65,6 @@ struct Workload: Sendable {
     var consumerCount: Int { subscriptionCount * consumersPerSubscription }
     var writes: Bool { producerCount > 0 }
     var reads: Bool { consumerCount > 0 }
-    /// Whether the consumers wait for records that the topic does not have yet.
-    var awaitsRecords: Bool { writes || recordLimit != nil }
 
     /// The mean size of key and value.
     var recordByteCount: Double { payload.meanByteCount + Double(keys?.byteCount ?? 0) }
