@@ -68,7 +68,7 @@ private let filesWithPackageMembers = [
     "Admin+StoredSettings.swift", "Admin+Transactions.swift", "Admin+Contacts.swift",
     "ClientError.swift", "Admin+SchemaRegistry.swift", "ClientProperties.swift",
     "Admin+DeletedTopics.swift", "Admin+Brokers.swift", "Admin+Replication.swift", "Admin+Questions.swift",
-    "LinkError.swift",
+    "LinkError.swift", "OffsetSearch.swift", "ShareRecords.swift",
     "ClientThreads.swift", "Client.swift", "Producer.swift", "Admin+ShareGroups.swift",
     "Admin+Subscriptions.swift", "DeadLetter.swift", "RedriveProgress.swift", "ShareConsumer.swift",
     "DeadLetterProtocol.swift",

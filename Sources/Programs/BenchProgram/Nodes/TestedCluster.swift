@@ -1,3 +1,4 @@
+import Base
 import CBaseline
 import KafkaProtocol
 import LogStorage

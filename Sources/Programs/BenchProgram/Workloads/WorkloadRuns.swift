@@ -14,8 +14,8 @@ struct WorkloadRuns {
     /// The topics and groups of a run begin with it.
     static let prefix = "workload"
     private static let kafkaSynced = ["--topic-config", "flush.messages=1"]
-    /// The runs of Kafka's warm-up, of which a disk holds one at a time. The JVM compiles what it has run often,
-    /// so a light load is raised at first. The last run lets it settle on the measured one.
+    /// The runs of Kafka's warm-up, of which a disk holds one at a time. The JVM compiles what it has run
+    /// often, so a light load is raised at first. The last run lets it settle on the measured one.
     private static let warmUps = [
         (speed: 5, isSynced: false), (speed: 5, isSynced: true), (speed: 1, isSynced: false),
     ]

@@ -14,9 +14,7 @@ enum LoadSession {
             summary: "process ID of a local broker, to report its CPU time"),
         CommandOption(
             "memory", .byteCount,
-            summary:
-                "for the records that all producers hold, and for those that all consumers fetch ahead [512MiB]"
-        ),
+            summary: "what all producers may hold, and what all consumers may fetch ahead [512MiB]"),
         CommandOption("json", .flag, summary: "print JSON"),
         CommandOption("no-progress", .flag, summary: "show no progress"),
     ]

@@ -16,7 +16,7 @@ final class Phase {
         var recordLimit: Int?
         var isOpenEnded = false
         var buildsBacklog = false
-        /// Whether it waits for consumers however slow a quota makes them, so that the next phase is not late.
+        /// Whether it waits for consumers however slow a quota makes them, for the sake of the next phase.
         var outwaitsQuota = false
         var intervalNanoseconds: UInt64 = 1_000_000_000
     }

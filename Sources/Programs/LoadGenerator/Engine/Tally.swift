@@ -42,8 +42,8 @@ final class Tally: Sendable {
 
 /// Counts records batch by batch, when the brokers have answered.
 struct TallyObserver: ClientObserver {
-    /// Consumers count as throttled for so long after a pause, since the next one usually follows. Kafka leaves
-    /// the records of a queue's throttled fetch locked.
+    /// Consumers count as throttled for so long after a pause, since the next one usually follows. Kafka
+    /// leaves the records of a queue's throttled fetch locked.
     private static let echoMilliseconds: (group: Int64, queue: Int64) = (5_000, 40_000)
 
     let tally: Tally

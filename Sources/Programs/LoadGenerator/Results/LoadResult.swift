@@ -69,9 +69,8 @@ package struct LoadResult: Sendable {
             notes.append("with acks=0 a record counts as written when it is sent")
         }
         if total[.throttledRequests] > 0 {
-            notes.append(
-                "a quota limits the figures: the brokers have throttled \(grouped(total[.throttledRequests])) requests"
-            )
+            let count = grouped(total[.throttledRequests])
+            notes.append("a quota limits the figures: the brokers have throttled \(count) requests")
         }
         if check?.isClean == false, !setup.settings.isIdempotent {
             notes.append(
