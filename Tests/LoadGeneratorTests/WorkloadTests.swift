@@ -115,10 +115,10 @@ struct WorkloadTests {
 
     @Test("the lists and rates of Kafka's tools become options")
     func habits() {
-        let line = "--throughput -1 --producer-props a=1 b=2 --timeout 5 --topic t --throughput=50.0"
+        let line = "--throughput -1 --producer-props a=1 b=2 --date-format y --topic t --throughput=50.0"
         let habits = KafkaHabits(line.split(separator: " ").map(String.init))
         #expect(habits.arguments == ["-X", "a=1", "-X", "b=2", "--topic", "t", "--rate", "50"])
-        #expect(habits.warnings == ["--timeout has no effect"])
+        #expect(habits.warnings == ["--date-format has no effect"])
     }
 
     @Test("every partition has a reader, and every reader a partition", arguments: 1...9, 1...9)
