@@ -302,7 +302,9 @@ def test_no_verdict_is_false_under_kills_quotas_and_retention(system, node, requ
         outcome = run.wait(None)
         print(name, outcome.status, outcome.result["check"], outcome.result["notes"])
         assert verdict(outcome.result) == CLEAN and outcome.result["check"]["lost"] == 0, name
-        assert outcome.status == 0, outcome.result["firstError"]
+        # Kafka can refuse a transaction's batch after a kill. The run is right to fail then.
+        was_aborted = node.kafka and "was aborted" in outcome.result.get("firstError", "")
+        assert outcome.status == 0 or was_aborted, outcome.result["firstError"]
     for cheat, run in cheated.items():
         result, stored = run.wait(1).result, node.stored_stamps(cheat.value)
         # Without idempotence, a kill can repeat a batch too.

@@ -109,11 +109,19 @@ final class Phase {
         let length = max(Patience.usual.rawValue, lastArrival.subtractingSaturated(start))
         let throttledEnd = plan.outwaitsQuota ? .max : lastArrival + length
         // Otherwise records may still wait for a quota of the producers, or for a follower.
-        for patience in audit.isImmediate ? [Patience.brief, .usual, .longest] : [.longest] {
+        var waits: ArraySlice<Patience> = audit.isImmediate ? [.brief, .usual, .longest] : [.longest]
+        var hasAnswered = false
+        while let patience = waits.popFirst() {
             await catchUp(job, nanoseconds: patience.rawValue, throttledEnd: throttledEnd, while: isBehind)
             if !isBehind() || isBroken || conductor.isStopping { return }
             let findings = try? await audit.examine().get()
             if patience != .brief, !plan.outwaitsQuota, findings?.isThrottled == true { return }
+            // Sessions and locks begin to expire only when the brokers are back.
+            if findings != nil, !hasAnswered {
+                lastArrival = conductor.now
+                if waits.isEmpty { waits = [.longest] }
+            }
+            hasAnswered = findings != nil
         }
     }
 
