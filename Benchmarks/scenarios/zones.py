@@ -8,7 +8,7 @@ latency     acknowledgements of a default librdkafka at --rate, of an idempotent
 producers   throughput with default and tuned settings; also of Java's client if java is installed
 off         direct replication with this build and a bucket, beside the build of --earlier without one
 
-Each run has new nodes, and a warm-up of 2 s. The bucket is MinIO, from micromamba, with
+Each run has new nodes, and 2 s to settle. The bucket is MinIO, from micromamba, with
 its objects in memory, behind a proxy that delays each request. Unlike a cloud's bucket it takes CPU time from
 the brokers, has no TLS, and has a constant delay. The links count one header for up to 64 KiB, fewer than a
 real network; dmq's own metrics leave out headers.
@@ -82,8 +82,6 @@ class Benchmark:
     def traffic(self) -> None:
         def measure(cluster: RackCluster, config: TopicConfig) -> Figures:
             own = {**LEADERS_IN_FIRST_RACK, **config}
-            # New nodes replicate directly at first, which would outweigh a short run.
-            measure_traffic(cluster, "warm-up", own, WARM_UP_SECONDS)
             found = measure_traffic(cluster, TOPIC, own, self.options.seconds)
             return {
                 "by the interfaces": 100 * found.by_interfaces,
