@@ -231,6 +231,8 @@ def test_a_reversal_goes_on_when_retention_deletes_what_it_is_about_to_compare(s
         if (api_key(request), client_id(request)) == (FETCH, b"dmq"):
             east.dmq("config set --topic t retention.ms=1")
             eventually(lambda: not east.read())
+            # Otherwise the last record of the test could expire before it is read.
+            east.dmq("config set --topic t retention.ms=-1")
         return ask(request)
 
     with RequestProxy(port, expire_first) as proxy:
