@@ -59,7 +59,7 @@ enum ProcessorTimeScope {
     case process
     /// The measuring thread's: where another thread only plays the peer.
     case thread
-    /// That of other processes together, with all their threads.
+    /// The CPU time of other processes together, with all their threads.
     case children([ChildProcess])
 
     var now: dmq_processor_time {

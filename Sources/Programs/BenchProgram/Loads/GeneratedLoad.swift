@@ -7,7 +7,7 @@ final class GeneratedLoad: @unchecked Sendable {
     // @unchecked: `run` is used by one task at a time, while the calling thread waits for that task.
 
     let cluster: TestedCluster
-    /// Of the last measurement, even if that has failed.
+    /// The result of the last measurement, even if that has failed.
     private(set) var result: LoadResult?
     private let run: LoadRun
     private let durationNanoseconds: UInt64

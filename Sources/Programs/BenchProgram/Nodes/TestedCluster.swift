@@ -29,7 +29,7 @@ final class TestedCluster {
     var pauseNanoseconds: UInt64 = 5_000_000
 
     private var volumes: [LimitedVolume] = []
-    /// Of the nodes that run.
+    /// The process of each running node.
     private var processes: [Int: ChildProcess] = [:]
     /// For questions about metadata. A node has none before its first question, and after a failure.
     private var connections: [Int: BlockingConnection] = [:]
@@ -67,9 +67,9 @@ final class TestedCluster {
     var speaksDMQ: Bool { plan.program == .dmq || plan.program == .profiled }
     var runningNodes: [Int] { processes.keys.sorted() }
     var runningNode: Int { runningNodes.first ?? 0 }
-    /// Of the nodes that run.
+    /// The processes of the running nodes, in their order.
     var children: [ChildProcess] { runningNodes.compactMap(child) }
-    /// Of all nodes together.
+    /// The resident memory of all nodes together.
     var residentByteCount: Int { children.reduce(0) { $0 + $1.residentByteCount } }
 
     func port(of node: Int) -> Int32 { ports[node].plain }

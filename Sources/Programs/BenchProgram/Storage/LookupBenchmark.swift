@@ -28,7 +28,7 @@ private final class Lookups {
     private let baselineIndex: OpaquePointer?
     private let lookupCount: UInt64
     private let offsetLimit: UInt64
-    /// Of the positions that the first run has found.
+    /// The sum of the positions that the first run has found.
     private var expectedSum: UInt64?
 
     init(entryCount: Int, _ options: StorageOptions) throws {

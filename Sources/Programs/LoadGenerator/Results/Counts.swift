@@ -19,8 +19,8 @@ struct Counts: Sendable {
         case throttledRequests, throttledConsumers
         /// The offsets that the logs have given out during the run, and 1 if they may be compacted.
         case logOffsets, logCompacts
-        /// Of the offsets that subscriptions lack: those with a record of the run, those that could not be
-        /// read in time, and those before the start of their log.
+        /// The offsets that subscriptions lack, by kind: those with a record of the run, those that could not
+        /// be read in time, and those below the log start offset.
         case logUnread, logUnseen, logDeleted
         /// Offsets that a subscription has read, and that the log no longer has, or has with another record.
         case truncated
