@@ -24,8 +24,9 @@ struct ClientCountTests {
         let (writer, reader) = (try node.client(clientID: "writer"), try node.client(clientID: "reader"))
         try writer.metadata(["events"])
         let size = Int64(TestBatches.batch().byteCount)
-        try writer.produce("events", TestBatches.batch())
         try writer.produce("events", TestBatches.batch(), acks: 1)
+        // Consumers get a record only after its sync. The response with acks=all waits for that of both.
+        try writer.produce("events", TestBatches.batch())
         try writer.produce("events", TestBatches.batch(), partition: 99)
         _ = try reader.fetch(BrokerClient.fetch("events", [(0, 0)]))
         let clients = try node.client().ask(DescribeClientsRequest(), version: 0).clients
