@@ -400,7 +400,7 @@ let layers: [[Target]] = [
             "AdminViews",
             [
                 "Base", "ClusterMetadata", "ClusterRules", "DMQClient", "KafkaProtocol", "Mirror", "Names",
-                "RecordFormat", "TextFormats",
+                "RecordFormat", "Security", "TextFormats",
             ]),
         library(
             "CommandSupport",

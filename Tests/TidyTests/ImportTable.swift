@@ -242,7 +242,7 @@ let moduleRules: [ModuleRule] = [
         "AdminViews", level: 5,
         [
             "Base", "ClusterMetadata", "ClusterRules", "DMQClient", "KafkaProtocol", "Mirror", "Names",
-            "RecordFormat", "TextFormats",
+            "RecordFormat", "Security", "TextFormats",
         ]),
     ModuleRule(
         "CommandSupport", level: 6,

@@ -1,6 +1,7 @@
 package import ClusterRules
 internal import ClusterTools
 package import DMQClient
+internal import Security
 
 extension Admin {
     /// A broker waits for a second for the nodes that it probes.
@@ -29,9 +30,9 @@ extension Admin {
 enum FailureCause {
     /// The user that a denial names. Only the broker knows the principal of a certificate or a token.
     static func user(_ configuration: ClientConfiguration, _ properties: ClientProperties) -> String {
-        if let name = properties.userName, configuration.login != nil { return "User:\(name)" }
+        if let name = properties.userName, configuration.login != nil { return "\(Principal(name: name))" }
         if configuration.login != nil { return "the token's user" }
-        return configuration.tls == nil ? "User:ANONYMOUS" : "the user of this TLS connection"
+        return configuration.tls == nil ? "\(Principal.anonymous)" : "the user of this TLS connection"
     }
 
     /// The error to report. To be called while `MissingPermission.user` is set.

@@ -72,13 +72,7 @@ enum ClientCommand {
     }
 
     static func query(_ command: ParsedCommand) -> ClientListing.Query {
-        var query = ClientListing.Query()
-        query.grouping = ClientListing.Grouping(rawValue: command.text("by")) ?? query.grouping
-        query.order = ClientListing.Order(rawValue: command.text("sort")) ?? query.order
-        query.limit = command.integer("limit")
-        (query.clientID, query.user) = (command.textIfGiven("client"), command.textIfGiven("user"))
-        (query.address, query.topic) = (command.textIfGiven("address"), command.textIfGiven("topic"))
-        return query
+        ClientListing.Query(limit: command.integer("limit"), text: command.textIfGiven)
     }
 
     static func survey(_ client: Client, milliseconds: Int64) async throws -> ClientSurvey {

@@ -92,18 +92,9 @@ enum ClientEndpoints {
         try ClientSurvey.measure(DescribeClientsRequest(), call) { survey throws(RequestRefusal) in
             // Other brokers have answered this node, not the caller.
             let visible = try call.describable(topics: survey.topicNames)
-            let listing = ClientListing(survey, query(of: call)) { visible.contains($0) }
+            let query = Query(limit: Int(call.integer("limit")), text: call.textIfGiven)
+            let listing = ClientListing(survey, query) { visible.contains($0) }
             return HTTPAnswer.json { listing.write(&$0) }
         }
-    }
-
-    private static func query(of call: Call) -> Query {
-        var query = Query()
-        query.grouping = ClientListing.Grouping(rawValue: call.text("by")) ?? query.grouping
-        query.order = ClientListing.Order(rawValue: call.text("sort")) ?? query.order
-        query.limit = Int(call.integer("limit"))
-        (query.clientID, query.user) = (call.textIfGiven("client"), call.textIfGiven("user"))
-        (query.address, query.topic) = (call.textIfGiven("address"), call.textIfGiven("topic"))
-        return query
     }
 }

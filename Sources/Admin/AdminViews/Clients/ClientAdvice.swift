@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterRules
+internal import Security
 internal import TextFormats
 
 /// A client whose settings or habits cost the brokers much, or that a quota holds back.
@@ -143,7 +144,9 @@ public struct ClientAdvice: Sendable {
 
     /// Half a sentence.
     public var message: String {
-        let user = activity.users.first.flatMap { $0 == "ANONYMOUS" ? nil : " of user \(quotedText($0))" }
+        let user = activity.users.first.flatMap {
+            $0 == Principal.anonymous.name ? nil : " of user \(quotedText($0))"
+        }
         let addresses = shortList(activity.addresses.sorted(), limit: 2)
         return "client \(quotedText(client))\(user ?? "") at \(addresses) \(behaviour)"
     }

@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import Security
 public import TextFormats
 
 /// The clients of a cluster, as `dmq client list`, `dmq top` and REST show them.
@@ -44,11 +45,21 @@ public struct ClientListing: Sendable {
 
         public init() {}
 
+        /// - Parameter text: the value of an option of the command, or of the REST parameter of that name.
+        public init(limit: Int, text: (String) -> String?) {
+            self.limit = limit
+            grouping = text("by").flatMap(Grouping.init) ?? grouping
+            order = text("sort").flatMap(Order.init) ?? order
+            (clientID, user, address, topic) = (text("client"), text("user"), text("address"), text("topic"))
+        }
+
         fileprivate var isFiltered: Bool { [clientID, user, address, topic].contains { $0 != nil } }
 
         fileprivate func accepts(_ one: ClientActivity) -> Bool {
             // ACLs write users with this prefix, and quotas without it.
-            let isOfUser = user.map { name in one.users.contains { $0 == name || "User:" + $0 == name } }
+            let isOfUser = user.map { name in
+                one.users.contains { $0 == name || Principal(name: $0).description == name }
+            }
             return clientID.map(one.clientIDs.contains) ?? true && isOfUser ?? true
                 && address.map(one.addresses.contains) ?? true && topic.map(one.topics.contains) ?? true
         }
