@@ -118,8 +118,8 @@ struct BrokerOptions: Equatable {
     /// The same for `workload`, `keyed` and `batch-cost`, whose batches the client makes.
     var keyedFault: String? {
         if !(1...900_000).contains(batchByteCount) { return "--batch-bytes must be from 1 to 900000" }
-        if !(TrafficOptions.leastRecordByteCount...900_000).contains(recordByteCount) {
-            return "--record-bytes must be from \(TrafficOptions.leastRecordByteCount) to 900000"
+        if !(BenchmarkLoad.leastRecordByteCount...900_000).contains(recordByteCount) {
+            return "--record-bytes must be from \(BenchmarkLoad.leastRecordByteCount) to 900000"
         }
         if duration < .milliseconds(10) || duration > .seconds(3600) {
             return "--duration must be from 10ms to 1h"

@@ -12,13 +12,13 @@ final class GeneratedLoad: @unchecked Sendable {
     private let run: LoadRun
     private let durationNanoseconds: UInt64
 
-    private init(_ load: TrafficOptions, on cluster: TestedCluster) throws {
+    private init(_ load: BenchmarkLoad, on cluster: TestedCluster) throws {
         (self.cluster, run, durationNanoseconds) = (cluster, try load.makeRun(), load.durationNanoseconds)
     }
 
     /// Connects the clients and warms up, runs `body`, closes the clients and removes their own topics.
     static func run(
-        _ load: TrafficOptions, on cluster: TestedCluster, _ body: (GeneratedLoad) throws -> Sample
+        _ load: BenchmarkLoad, on cluster: TestedCluster, _ body: (GeneratedLoad) throws -> Sample
     ) throws -> Sample {
         let generated = try GeneratedLoad(load, on: cluster)
         defer { _ = try? blocking { await generated.run.close() } }
@@ -28,7 +28,7 @@ final class GeneratedLoad: @unchecked Sendable {
 
     /// A whole run with one measurement.
     static func measure(
-        _ load: TrafficOptions, on cluster: TestedCluster, meanwhile: () throws -> Void = {}
+        _ load: BenchmarkLoad, on cluster: TestedCluster, meanwhile: () throws -> Void = {}
     ) throws -> Sample {
         try run(load, on: cluster) { try $0.measure(meanwhile: meanwhile) }
     }
@@ -37,9 +37,13 @@ final class GeneratedLoad: @unchecked Sendable {
     /// - Parameter meanwhile: runs on the calling thread while records are written.
     func measure(meanwhile: () throws -> Void = {}) throws -> Sample {
         let diskReads = growth { [cluster] in cluster.child(of: 0)?.ioCount("read_bytes") }
+        var traffic: Measurement?
         var sample = try cluster.measured { _ in
-            result = try blocking({ try await self.run.measure() }, meanwhile: meanwhile)
+            traffic = try blocking({ try await self.run.measureTraffic() }, meanwhile: meanwhile)
         }
+        sample[.diskReads] = diskReads().map { $0 / 1e6 / sample.seconds }
+        // The look at the logs is no part of the load.
+        result = try traffic.map { traffic in try blocking { await self.run.result(traffic) } }
         guard let result, result.fault == nil, let written = result.measurement.written else {
             throw BenchmarkError.wrongResult(result?.fault ?? "nothing was written")
         }
@@ -47,7 +51,6 @@ final class GeneratedLoad: @unchecked Sendable {
         sample.byteCount = UInt64(written.byteCount)
         sample.operationCount = UInt64(written.batchCount)
         sample.operationLatency = written.latency
-        sample[.diskReads] = diskReads().map { $0 / 1e6 / sample.seconds }
         sample[.clientCoreShare] = 100 * result.measurement.client.total / sample.seconds
         sample[.worstLatency] = Double(written.worstLatency(within: durationNanoseconds)) / 1000
         sample[.worstRecords] = written.worstRecordsPerSecond(within: durationNanoseconds)
@@ -78,11 +81,11 @@ extension BrokerOptions {
     func load(
         _ kind: TrafficKind, on cluster: TestedCluster, topic: String = TestedCluster.topic, rate: Int?,
         _ arguments: String...
-    ) throws -> TrafficOptions {
+    ) throws -> BenchmarkLoad {
         let own = [
             "--topic", topic, "--partitions", "\(partitionCount)", "--record-bytes", "\(recordByteCount)",
         ]
-        var load = try TrafficOptions(kind, arguments: cluster.access(isSecure: false) + own + arguments)
+        var load = try BenchmarkLoad(kind, arguments: cluster.access(isSecure: false) + own + arguments)
         (load.rate, load.durationNanoseconds) = (rate, durationNanoseconds)
         load.warmUpNanoseconds = warmUp.nanoseconds
         return load

@@ -86,9 +86,7 @@ final class PreparedLoad {
     }
 
     func openSegments() throws -> [any File] {
-        try cluster.segmentPaths(partitionCount: options.partitionCount).map {
-            try cluster.directory.fileSystem.open($0, .read)
-        }
+        try cluster.segmentPaths().map { try cluster.directory.fileSystem.open($0, .read) }
     }
 
     // MARK: Producing

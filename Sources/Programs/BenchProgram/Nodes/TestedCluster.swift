@@ -89,10 +89,9 @@ final class TestedCluster {
         return names.filter { $0.hasPrefix(prefix) }.map { "\(dataPath(of: node))/\($0)" }
     }
 
-    /// The paths of the segments of a topic on the first node.
-    func segmentPaths(of topic: String = TestedCluster.topic, partitionCount: Int) throws -> [String] {
-        try (0..<partitionCount).flatMap { partition in
-            let log = "\(dataPath(of: 0))/\(topic)-\(partition)"
+    /// The paths of the segments of a topic on the first node, in alphabetical order.
+    func segmentPaths(of topic: String = TestedCluster.topic) throws -> [String] {
+        try logPaths(of: 0, prefix: "\(topic)-").sorted().flatMap { log in
             let names = try directory.fileSystem.contents(ofDirectory: log).map(\.name)
             return names.filter { $0.hasSuffix(".\(LogFileKind.log.rawValue)") }.sorted().map {
                 "\(log)/\($0)"

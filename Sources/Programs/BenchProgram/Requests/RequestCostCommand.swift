@@ -82,9 +82,7 @@ final class RequestCostCommand {
                 for (name, request) in kinds {
                     // Some kernels evict idle pages within seconds, and after one load from the disk the
                     // server verifies the rest of that segment.
-                    for path in try server.segmentPaths(of: topic, partitionCount: partitionCount) {
-                        dmq_pin_file(path)
-                    }
+                    for path in try server.segmentPaths(of: topic) { dmq_pin_file(path) }
                     let series = try measure(count: count, request)
                     show(name, shape.name, partitionCount, series, &table)
                 }

@@ -63,7 +63,7 @@ extension Benchmark {
             let load = try PreparedLoad(options.nodes(count: 3), options, connectionCount: 3)
             try load.fill(3 * batchCount)
             let cluster = load.cluster
-            let path = try cluster.segmentPaths(partitionCount: 1)[0]
+            let path = try cluster.segmentPaths()[0]
             func segment() throws -> any File { try cluster.directory.fileSystem.open(path, .readWrite) }
             return Sides(
                 ours: { Sample(byteCount: try cluster.repairFlippedBit(in: segment())) },

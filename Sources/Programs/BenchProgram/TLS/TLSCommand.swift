@@ -71,7 +71,7 @@ struct TLSCommand {
             "--topic", "beside", "--rate", "1000", "--linger", "0s", "--duration", "\(seconds)s",
             "--warm-up", "0s",
         ]
-        let load = try TrafficOptions(.produce, arguments: server.access(isSecure: false) + arguments)
+        let load = try BenchmarkLoad(.produce, arguments: server.access(isSecure: false) + arguments)
         let sample = try GeneratedLoad.measure(load, on: server) {
             dmq_nap(200_000_000)
             try clients.reconnect(clientCount: Self.reconnectCount)
@@ -88,7 +88,7 @@ struct TLSCommand {
                 "--topic", isSecure ? "secure" : "plain", "--duration", "\(seconds)s",
                 "--broker-pid", "\(server.children[0].pid)",
             ]
-        let result = try await TrafficOptions(kind, arguments: arguments).makeRun().run()
+        let result = try await BenchmarkLoad(kind, arguments: arguments).makeRun().run()
         guard result.fault == nil, let flow = result.measurement.written ?? result.measurement.read else {
             throw BenchmarkError.wrongResult(result.fault ?? "nothing was measured")
         }

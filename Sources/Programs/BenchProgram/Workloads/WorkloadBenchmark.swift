@@ -42,7 +42,7 @@ extension Benchmark {
             options, nodeCount: nodeCount, arguments: try options.workloadArguments(),
             times: options.workloadTimes)
         // A wrong workload is refused before any node starts.
-        let load = try TrafficOptions(
+        let load = try BenchmarkLoad(
             workload: runs.arguments + runs.times + ["--bootstrap", "127.0.0.1:9092"])
         if let folder = options.workload.resultFolder { try PosixFileSystem().createDirectory(folder) }
         let settings: [Setting] = [

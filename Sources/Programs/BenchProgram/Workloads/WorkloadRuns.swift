@@ -105,7 +105,7 @@ struct WorkloadRuns {
         throws -> Sample
     {
         try cluster.syncFileSystems()
-        var load = try TrafficOptions(workload: arguments + cluster.access(isSecure: plan.hasTLS) + more)
+        var load = try BenchmarkLoad(workload: arguments + cluster.access(isSecure: plan.hasTLS) + more)
         load.rate = load.rate.map { $0 * speed }
         let sample = try GeneratedLoad.run(load, on: cluster, body)
         if cluster.speaksDMQ { return sample }

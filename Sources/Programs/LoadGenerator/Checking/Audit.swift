@@ -51,7 +51,7 @@ final class Audit {
         let reading = isShort ? (isThrottled ? 0 : Self.readingNanoseconds) : nil
         let asking =
             Self.askingNanoseconds.least + Self.askingNanoseconds.perPartition
-            * UInt64(inspection.partitionCount)
+            * UInt64(inspection.totalPartitionCount)
         let logs = await conductor.delegate("looking at the logs", nanoseconds: asking + (reading ?? 0)) {
             [inspection] in
             try await inspection.inspect(known, readingNanoseconds: reading)

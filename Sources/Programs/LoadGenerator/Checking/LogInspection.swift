@@ -21,7 +21,7 @@ struct LogInspection: Sendable {
     /// Where the run's records begin in a topic that is not its own.
     let begins: [TopicPartition: Offset]
 
-    var partitionCount: Int { run.workload.topicCount * cluster.partitionCount }
+    var totalPartitionCount: Int { run.workload.topicCount * cluster.partitionCount }
 
     /// - Parameters:
     ///   - known: what the subscriptions have got on all machines.

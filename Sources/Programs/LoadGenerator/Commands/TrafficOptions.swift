@@ -6,32 +6,14 @@ import SystemIO
 internal import TextFormats
 
 /// The load that the options of `dmq-bench produce|consume|end-to-end|mixed` describe.
-package struct TrafficOptions: Sendable {
-    package static let leastRecordByteCount = Stamp.Size.short.rawValue
+struct TrafficOptions {
+    static let leastRecordByteCount = Stamp.Size.short.rawValue
     /// With `--records`, the warm-up has at most this share of them.
     private static let warmUpDivisor = 10
     /// As with Kafka's tool.
     private static let defaultTransactionMilliseconds: Int64 = 3_000
 
     private(set) var setup: LoadSetup
-
-    package var name: String { setup.workload.name }
-    package var partitionCount: Int { setup.workload.partitionCount }
-
-    package var rate: Int? {
-        get { setup.workload.rate }
-        set { setup.workload.rate = newValue }
-    }
-
-    package var durationNanoseconds: UInt64 {
-        get { setup.workload.durationNanoseconds }
-        set { setup.workload.durationNanoseconds = newValue }
-    }
-
-    package var warmUpNanoseconds: UInt64 {
-        get { setup.workload.warmUpNanoseconds }
-        set { setup.workload.warmUpNanoseconds = newValue }
-    }
 
     /// - Parameter countsWarmUp: whether `--records` includes the warm-up.
     init(_ kind: TrafficKind, _ command: ParsedCommand, countsWarmUp: Bool = false) throws {
@@ -55,32 +37,6 @@ package struct TrafficOptions: Sendable {
         setup.showsProgress = setup.showsProgress && StandardStream.error.isTerminal
         setup.warnings += TrafficCommand.idleOptions(kind, command)
     }
-
-    /// For benchmarks that start their own broker.
-    /// - Parameter arguments: options of the command of this kind, without `--help`.
-    package init(_ kind: TrafficKind, arguments: [String]) throws {
-        try self.init(kind, Self.parse(arguments, TrafficCommand.description(kind)))
-    }
-
-    /// For benchmarks that run a workload on their own brokers.
-    /// - Parameter arguments: those of `dmq-bench run`, without `--help`.
-    package init(workload arguments: [String]) throws {
-        setup = try WorkloadCommand.run.setup(Self.parse(arguments, WorkloadCommand.run.description))
-        if setup.workload.findsRate {
-            throw LoadError.input("the workload has no rate; give it --rate or --pace unlimited")
-        }
-    }
-
-    private static func parse(_ arguments: [String], _ command: CommandDescription) throws -> ParsedCommand {
-        // With a file, the credentials of DMQ_CONFIG stay away from a benchmark's brokers.
-        let all = arguments + ["--no-progress", "--config", "/dev/null"]
-        guard case .run(let command) = try CommandLineParser(command).parse(all) else {
-            invariantFailed("a benchmark asked for help")
-        }
-        return command
-    }
-
-    package func makeRun() throws -> LoadRun { try LoadRun(setup) }
 
     private static func workload(_ kind: TrafficKind, _ command: ParsedCommand) throws -> Workload {
         var workload = Workload(name: kind.rawValue, namedTopic: command.text("topic"))

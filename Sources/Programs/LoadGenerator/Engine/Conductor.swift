@@ -122,20 +122,14 @@ final class Conductor {
     func together<Value: Sendable>(_ title: String, _ work: @escaping @Sendable () async throws -> Value)
         async throws -> Value
     {
-        let (job, start) = (Job(work), now)
+        let job = Job(work)
         var stopTime: UInt64?
-        while true {
-            let sum = await tick {
-                var counts = job.counts
-                if let stopTime, now - stopTime > Self.graceNanoseconds { counts[.impatient] = 1 }
-                return counts
-            }
-            if isStopping || sum[.broken] > 0 {
+        await wait(title, until: stopTime.map { $0 + Self.graceNanoseconds } ?? .max, counts: job.counts) {
+            if isStopping || $0[.broken] > 0 {
                 job.cancel()
                 stopTime = stopTime ?? now
             }
-            if sum[.busy] == 0 || sum[.impatient] > 0 { break }
-            show("\(title)  \((now - start) / 1_000_000_000) s")
+            return true
         }
         try checkGoesOn()
         if let error = job.error, !(error is CancellationError) { throw error }
@@ -151,43 +145,60 @@ final class Conductor {
         async -> Result<Counts, LoadError>
     {
         if isStopping { return .failure(.cluster("the run has ended early")) }
-        let (isFirst, start) = (place == 0, now)
+        let (isFirst, deadline) = (place == 0, now + nanoseconds)
         let job = Job { isFirst ? try await work() : Counts() }
         defer { job.cancel() }
-        while true {
-            let sum = await tick {
-                var counts = job.counts
-                if case .success(let found)? = job.result { counts = counts + found }
-                if now - start > nanoseconds { counts[.impatient] = 1 }
-                return counts
-            }
-            if isStopping { return .failure(.cluster("the run has ended early")) }
-            if sum[.broken] > 0 {
-                return .failure(.cluster(job.error.map { "\($0)" } ?? "the first machine has failed"))
-            }
-            if sum[.busy] == 0 { return .success(sum) }
-            if sum[.impatient] > 0 { return .failure(.cluster("the brokers do not answer")) }
-            show(title)
+        let sum = await wait(title, until: deadline, counts: job.countsAndFindings) {
+            !isStopping && $0[.broken] == 0
         }
+        if isStopping { return .failure(.cluster("the run has ended early")) }
+        if sum[.broken] > 0 {
+            return .failure(.cluster(job.error.map { "\($0)" } ?? "the first machine has failed"))
+        }
+        return sum[.busy] == 0 ? .success(sum) : .failure(.cluster("the brokers do not answer"))
     }
 
     /// Runs a part of the end, and waits a short while for all machines to finish theirs.
     func finish(_ title: String, _ work: @escaping @Sendable () async -> Void) async {
-        let (job, start) = (Job(work), now)
-        var sum: Counts
-        repeat {
-            sum = await tick {
-                var counts = job.counts
-                if now - start > 2 * Self.graceNanoseconds { counts[.impatient] = 1 }
-                return counts
+        let (job, deadline) = (Job(work), now + 2 * Self.graceNanoseconds)
+        await wait(title, until: deadline, counts: job.counts)
+    }
+
+    /// Waits until no machine is busy, or the deadline of one has passed.
+    /// - Parameters:
+    ///   - deadline, counts: of this machine; evaluated again for each tick.
+    ///   - goesOn: gets the sum of each tick, and can end the wait.
+    /// - Returns: the last sum.
+    @discardableResult
+    private func wait(
+        _ title: String, until deadline: @autoclosure () -> UInt64, counts: @autoclosure () -> Counts,
+        goesOn: (Counts) -> Bool = { _ in true }
+    ) async -> Counts {
+        let start = now
+        while true {
+            let sum = await tick {
+                var own = counts()
+                if now > deadline() { own[.impatient] = 1 }
+                return own
             }
-            show(title)
-        } while sum[.busy] > 0 && sum[.impatient] == 0
+            guard goesOn(sum), sum[.busy] > 0, sum[.impatient] == 0 else { return sum }
+            show("\(title)  \((now - start) / 1_000_000_000) s")
+        }
     }
 
     /// Throws if the run must end before it has a result.
     func checkGoesOn() throws(LoadError) {
         if isInterrupted { throw .interrupted }
         if let meetingFailure { throw .cluster(meetingFailure) }
+    }
+}
+
+extension Conductor.Job<Counts> {
+    /// The findings of a job that has succeeded, and otherwise its `counts`.
+    fileprivate var countsAndFindings: Counts {
+        // Read first, so that a job that ends meanwhile never counts as finished without its findings.
+        let state = counts
+        if case .success(let found)? = result { return found }
+        return state
     }
 }

@@ -9,8 +9,8 @@ final class Fixtures: Sendable {
     private static let queueStart = "share.auto.offset.reset"
     private static let queueIsolation = "share.isolation.level"
 
+    let topics: OwnTopics
     private let admin: Admin
-    private let topics: OwnTopics
     private let groups = Locked<[String]>([])
     private let queues = Locked<[String]>([])
 
@@ -72,9 +72,6 @@ final class Fixtures: Sendable {
 
     /// - Returns: what remains, and why.
     func remove() async -> [String] { await topics.remove(after: removeGroups) }
-
-    /// - Returns: what remains.
-    func leave(because error: any Error) -> [String] { topics.leave(because: error) }
 
     private func removeGroups() async -> [String] {
         let problems = Locked<[String]>([])

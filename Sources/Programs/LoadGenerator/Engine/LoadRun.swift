@@ -7,9 +7,6 @@ internal import TextFormats
 package final class LoadRun {
     /// How long groups may take to divide their partitions.
     private static let rebalanceNanoseconds: UInt64 = 120_000_000_000
-    /// So long before a phase its start is set: for threads to begin, and for other machines to hear of it.
-    private static let leadNanoseconds: (alone: UInt64, together: UInt64) = (3_000_000, 300_000_000)
-    private static let meetingAttemptCount = 5
     private static let firstContactMilliseconds: Int64 = 15_000
     /// For a cluster that has already let the grace time of an interruption pass.
     private static let lastContactMilliseconds: Int64 = 3_000
@@ -17,6 +14,7 @@ package final class LoadRun {
     private let setup: LoadSetup
     private let client: Client
     private let conductor: Conductor
+    private let clocks: MachineClocks
     private let fixtures: Fixtures
     /// The topic of the meeting, which is removed even with `keepsTopics`.
     private let meetingPlace: MeetingPlace
@@ -28,8 +26,6 @@ package final class LoadRun {
     /// Whether this machine makes the topics and removes them.
     private var isFirst = true
     private var warmUpRecordCount = 0
-    /// By how much a latency between two machines may be wrong.
-    private var clockErrorNanoseconds: UInt64?
     /// The failures of the warm-up.
     private var earlierFailures: (count: Int, first: String?) = (0, nil)
     private let startTime = SystemClock().wallClockMilliseconds()
@@ -40,6 +36,7 @@ package final class LoadRun {
         self.setup = setup
         client = try Client(setup.settings.access)
         conductor = Conductor(client, showsProgress: setup.showsProgress, isSignalled: isSignalled)
+        clocks = MachineClocks(conductor)
         (fixtures, meetingPlace) = (Fixtures(client), MeetingPlace(client))
     }
 
@@ -82,7 +79,7 @@ package final class LoadRun {
         _ = try await conductor.together("connecting") { [client] in
             try await Admin(client).within(milliseconds: Self.firstContactMilliseconds).describeTopics([])
         }
-        if setup.machineCount > 1 { try await meet() }
+        if setup.machineCount > 1 { try await meetingPlace.gather(at: meetingTopic, conductor, setup) }
         let run = RunState(workload, id: conductor.meeting?.runID ?? SystemRandom.seed())
         isFirst = conductor.place == 0
         let (settings, client, fixtures, isFirst) = (setup.settings, client, fixtures, isFirst)
@@ -111,29 +108,7 @@ package final class LoadRun {
         if workload.writes, workload.reading == .group {
             try await awaitGroups(fleet, cluster.partitionCount)
         }
-        await alignClocks(run)
-    }
-
-    private func meet() async throws {
-        let topic = meetingTopic
-        for attempt in 1... {
-            do {
-                try await conductor.together("connecting") { [meetingPlace, workload] in
-                    try await meetingPlace.create(topic, replicaCount: workload.replicaCount)
-                }
-                try await conductor.meet(
-                    at: topic, meetingPlace, count: setup.machineCount, purpose: setup.purpose)
-                return await meetingPlace.adoptSuccessor(of: topic)
-            } catch let error as ClientError
-                where attempt < Self.meetingAttemptCount && error.meansTopicIsGone
-            {
-                // The machine that had made it has given up, or has ended an earlier run.
-                try await client.pause(milliseconds: 500)
-            } catch LoadError.interrupted {
-                await meetingPlace.adoptSuccessor(of: topic)
-                throw LoadError.interrupted
-            }
-        }
+        await clocks.align(run)
     }
 
     private func awaitGroups(_ fleet: Fleet, _ partitionCount: Int) async throws {
@@ -158,19 +133,6 @@ package final class LoadRun {
         }
     }
 
-    /// Sets the run's clock for the next phase, and adds to the error what it has drifted in the last one.
-    private func alignClocks(_ run: RunState) async {
-        guard let bounds = await conductor.withMeeting({ try await $0.boundClock() }) else { return }
-        let middle = bounds.lowerBound / 2 + bounds.upperBound / 2
-        let used = clockErrorNanoseconds == nil ? middle : Int64(bitPattern: run.clock.withLock { $0.offset })
-        let error = max(
-            bounds.upperBound.subtractingSaturated(used), used.subtractingSaturated(bounds.lowerBound))
-        run.clock.withLock { $0.offset = UInt64(bitPattern: middle) }
-        let all = await conductor.withMeeting { try await $0.gather { $0.field("error", error) } } ?? []
-        let worstTwo = all.compactMap { $0["error"]?.count }.sorted().suffix(2).reduce(0, +)
-        clockErrorNanoseconds = max(clockErrorNanoseconds ?? 0, UInt64(worstTwo))
-    }
-
     // MARK: Measuring
 
     /// Warms up, measures and closes.
@@ -186,8 +148,11 @@ package final class LoadRun {
         }
     }
 
+    /// Runs the workload as it is described, and judges it.
+    func measure() async throws -> LoadResult { await result(try await measureTraffic()) }
+
     /// Runs the workload as it is described.
-    package func measure() async throws -> LoadResult {
+    package func measureTraffic() async throws -> Measurement {
         var plan = Phase.Plan(
             title: workload.name, pace: workload.rate.map { Pace(rate: $0, ramp: workload.ramp) },
             nanoseconds: workload.durationNanoseconds)
@@ -197,7 +162,7 @@ package final class LoadRun {
         var measurement = try await measure(plan)
         measurement.failureCount += earlierFailures.count
         measurement.firstError = earlierFailures.first ?? measurement.firstError
-        return await result(measurement)
+        return measurement
     }
 
     /// - Returns: the measurement of all machines.
@@ -207,7 +172,7 @@ package final class LoadRun {
         }
         let before = await conductor.sum(fleet.counts)
         let phase = Phase(
-            plan, run, fleet, conductor, audit, start: await agreeOnStart(run), before: before)
+            plan, run, fleet, conductor, audit, start: await clocks.agreeOnStart(run), before: before)
         let own = ProcessorTime.ofThisProcess()
         let broker = try setup.brokerPID.map { try ProcessorTime.of(pid: $0) }
 
@@ -224,20 +189,12 @@ package final class LoadRun {
             result = Measurement(merging: try all.map { try Measurement($0) })
             result.isCutShort = isCutShort
         }
-        await alignClocks(run)
+        await clocks.align(run)
         return result
     }
 
-    private func agreeOnStart(_ run: RunState) async -> UInt64 {
-        let clock = run.clock.withLock { $0 }
-        let proposal = clock.shared(conductor.now + Self.leadNanoseconds.together)
-        let all = await conductor.withMeeting { try await $0.gather { $0.field("start", proposal) } }
-        let latest = all?.compactMap { $0["start"]?.integer }.max()
-        return latest.map { clock.local(UInt64(clamping: $0)) } ?? conductor.now + Self.leadNanoseconds.alone
-    }
-
-    /// Adds what is known of the whole run to its main measurement.
-    func result(_ measurement: Measurement) async -> LoadResult {
+    /// Looks at the logs, and adds what is known of the whole run to its main measurement.
+    package func result(_ measurement: Measurement) async -> LoadResult {
         guard let (run, fleet, cluster) = opened else {
             invariantFailed("a run has a result before it is open")
         }
@@ -250,7 +207,7 @@ package final class LoadRun {
             name: workload.name, startTime: startTime, settings: setup.described(cluster),
             measurement: measurement)
         result.isInterrupted = conductor.isInterrupted
-        result.clockErrorNanoseconds = workload.reads ? clockErrorNanoseconds : nil
+        result.clockErrorNanoseconds = workload.reads ? clocks.errorNanoseconds : nil
         if workload.stampSize != .none, conductor.meetingFailure == nil {
             result.judge(total, workload, findings)
         }
@@ -274,7 +231,7 @@ package final class LoadRun {
         var problems: [String]
         if conductor.isInterrupted, let error = await silence() {
             problems = meetingPlace.topics.leave(because: error)
-            if !setup.keepsTopics { problems += fixtures.leave(because: error) }
+            if !setup.keepsTopics { problems += fixtures.topics.leave(because: error) }
             await conductor.meeting?.close()
             await opened?.fleet.close()
         } else {
@@ -311,15 +268,6 @@ package final class LoadRun {
             return nil
         } catch {
             return error
-        }
-    }
-}
-
-extension ClientError {
-    fileprivate var meansTopicIsGone: Bool {
-        switch self {
-        case .positionOutOfRange, .unknownPartition: true
-        default: code == .unknownTopicOrPartition || code == .unknownTopicID
         }
     }
 }

@@ -16,6 +16,8 @@ final class MeetingPlace: Sendable {
         let end: Offset
     }
 
+    private static let attemptCount = 5
+
     let machineID = SystemRandom.seed()
     let topics: OwnTopics
     private let client: Client
@@ -26,8 +28,27 @@ final class MeetingPlace: Sendable {
 
     init(_ client: Client) { (self.client, topics, admin) = (client, OwnTopics(client), Admin(client)) }
 
+    /// Makes the topic, and waits there for the other machines.
+    func gather(at topic: String, _ conductor: Conductor, _ setup: LoadSetup) async throws {
+        for attempt in 1... {
+            do {
+                try await conductor.together("connecting") { [self] in
+                    try await create(topic, replicaCount: setup.workload.replicaCount)
+                }
+                try await conductor.meet(at: topic, self, count: setup.machineCount, purpose: setup.purpose)
+                return await adoptSuccessor(of: topic)
+            } catch let error as ClientError where attempt < Self.attemptCount && error.meansTopicIsGone {
+                // The machine that had made it has given up, or has ended an earlier run.
+                try await client.pause(milliseconds: 500)
+            } catch LoadError.interrupted {
+                await adoptSuccessor(of: topic)
+                throw LoadError.interrupted
+            }
+        }
+    }
+
     /// Makes the topic, unless another machine has.
-    func create(_ name: String, replicaCount: Int16?) async throws {
+    private func create(_ name: String, replicaCount: Int16?) async throws {
         let new = NewTopic(name, partitions: 1, replicationFactor: replicaCount)
         switch try await topics.create([new])[name] {
         case .failure(let error)?: if error.code != .topicAlreadyExists { throw error }
@@ -65,8 +86,17 @@ final class MeetingPlace: Sendable {
 
     /// The machine that has made the topic may have given up and removed it. Its successor was made for this
     /// meeting, perhaps by the producer of a machine that has not noticed.
-    func adoptSuccessor(of name: String) async {
+    private func adoptSuccessor(of name: String) async {
         guard let current = await currentID(of: name) else { return }
         if firstID.withLock({ $0 != nil && $0 != current }) { topics.adopt([name]) }
+    }
+}
+
+extension ClientError {
+    fileprivate var meansTopicIsGone: Bool {
+        switch self {
+        case .positionOutOfRange, .unknownPartition: true
+        default: code == .unknownTopicOrPartition || code == .unknownTopicID
+        }
     }
 }
