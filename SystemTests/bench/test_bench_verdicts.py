@@ -1,6 +1,7 @@
 """dmq-bench calls a record lost or repeated only if the log says so, whatever happens to its consumers."""
 
 import contextlib
+import functools
 import random
 import re
 import struct
@@ -8,16 +9,17 @@ import time
 from collections import Counter
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from bench_runs import CLEAN, PROMPT_RETENTION, Run, bench, each, is_writing, names, write
-from cheating_proxy import FETCH, Cheat, Cheater, RequestProxy, api_key
+from cheating_proxy import FETCH, PRODUCE, Cheat, Cheater, RequestProxy, api_key
 from commands import dmq
 from kafka_installation import KafkaInstallation
 from scripts.ports import free_port
-from scripts.waiting import eventually
+from scripts.waiting import PATIENCE_SECONDS, eventually
 
-SHARE_FETCH, SHARE_ACKNOWLEDGE = 78, 79
+LIST_OFFSETS, SHARE_FETCH, SHARE_ACKNOWLEDGE = 2, 78, 79
 SMALL = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
 SHAPES = {
     "group": [],
@@ -45,6 +47,10 @@ def load(seconds, address, *options):
     return ["run", "latency", *times, "--set", "partitionsPerTopic=2", *options, "--json", "-b", address]
 
 
+def is_late_fetch(request):
+    return api_key(request) == FETCH and struct.pack(">i", LATE_MILLISECONDS) in request[12:48]
+
+
 def verdict(result):
     return {name: result["check"][name] or 0 for name in CLEAN}
 
@@ -67,7 +73,7 @@ class Node:
         """An address at which the fetches with the wait time of `LATE` come too late."""
 
         def answer(request, ask):
-            if api_key(request) == FETCH and struct.pack(">i", LATE_MILLISECONDS) in request[12:48]:
+            if is_late_fetch(request):
                 eventually(
                     lambda: len(re.findall("log compacted|segments deleted", self.log.read_text())) > 1
                 )
@@ -244,6 +250,49 @@ def test_records_that_a_fetch_has_skipped_fail_the_run_but_are_not_lost(system, 
     result = bench(system, *load(6, address, *PLAIN_PRODUCER, *LATE), status=1).result
     assert result["check"]["lost"] == 0 < result["check"]["unread"]
     assert "but not lost" in result["firstError"]
+
+
+@pytest.mark.parametrize("reading", [[], ["--group", "g"]], ids=["assigned", "group"])
+def test_consume_ends_if_the_records_of_a_partition_are_deleted_before_it_has_them(system, node, reading):
+    @functools.cache
+    def delete_records():
+        admin = AdminClient({"bootstrap.servers": node.address})
+        for deletion in admin.delete_records([TopicPartition("t", 0, 50)]).values():
+            deletion.result()
+
+    def answer(request, ask):
+        if api_key(request) == FETCH:
+            delete_records()
+        return ask(request)
+
+    address = node.behind_proxy(answer)
+    node.start()
+    dmq(system, f"topic create t --partitions 2 -b {node.address}")
+    producer = Producer({"bootstrap.servers": node.address})
+    for number in range(100):
+        producer.produce("t", "record", partition=number % 2)
+    assert producer.flush(PATIENCE_SECONDS) == 0
+    consume = ["consume", "--topic", "t", "--timeout", 100, *reading, "--json", "-b", address]
+    assert bench(system, *consume).result["read"]["records"] == 50
+
+
+@pytest.mark.release
+@pytest.mark.seconds(100)
+def test_the_wait_for_consumers_counts_from_the_end_of_an_outage(system, node):
+    """The brokers are silent for 40 s after the load, and the consumers get nothing for 55 s more."""
+    writes = []
+
+    def answer(request, ask):
+        if api_key(request) == PRODUCE:
+            writes.append(time.monotonic())
+        elif writes and api_key(request) in (FETCH, LIST_OFFSETS):
+            time.sleep(max(0, writes[0] + (95 if is_late_fetch(request) else 40) - time.monotonic()))
+        return ask(request)
+
+    address = node.behind_proxy(answer)
+    node.start()
+    result = bench(system, *load(1, address, *LATE)).result
+    assert result["read"]["records"] == result["written"]["records"]
 
 
 @pytest.mark.seconds(12)

@@ -140,9 +140,11 @@ final class Phase {
         let hasRest = { left.withLock { $0.contains { !$0.isEmpty } } }
         let isShort = { [self] in plan.recordLimit.map { (total - before)[.read] < $0 } ?? hasRest() }
         await catchUp(job, nanoseconds: run.workload.idleNanoseconds, while: isShort)
+        if isShort() { await dropDeleted(from: left) }
         await catchUp(job, nanoseconds: Patience.longest.rawValue) {
             isShort() && (hasRest() || total[.throttledConsumers] > 0)
         }
+        if isShort() { await dropDeleted(from: left) }
         var result = measurement(job, offeredNanoseconds: 0)
         if isShort(), !conductor.isStopping, result.firstError == nil {
             if hasRest() {
@@ -153,6 +155,20 @@ final class Phase {
         }
         result.bottlenecks = effort.bottlenecks([], hasRate: false, result)
         return result
+    }
+
+    /// Removes the ends before which the logs have nothing any more. No record will tell a consumer of them.
+    private func dropDeleted(from ends: Locked<[[TopicPartition: Offset]]>) async {
+        let partitions = Set(ends.withLock { $0.flatMap(\.keys) })
+        if partitions.isEmpty || isBroken { return }
+        _ = await conductor.delegate("looking at the logs", nanoseconds: Patience.usual.rawValue) {
+            [client = conductor.client] in
+            let starts = try await client.offsets(Array(partitions), .earliest)
+            ends.withLock { ends in
+                ends = ends.map { $0.filter { $0.value > starts[$0.key]?.offset ?? .zero } }
+            }
+            return Counts()
+        }
     }
 
     private func tick(_ own: @autoclosure () -> Counts) async {
