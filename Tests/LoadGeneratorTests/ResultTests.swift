@@ -152,6 +152,15 @@ struct ResultTests {
         return result
     }
 
+    @Test("the chart of the p99 shows a stall that outlasts the run")
+    func lateStall() throws {
+        var result = sample
+        result.measurement = measurement(seconds: 10) { $0 < 8 ? 0.001 : 12.6 - $0 }
+        let chart = try #require(ReportCharts(results: [result]).all.first { $0.title == "p99 over time" })
+        let last = try #require(chart.lines.first?.points.last)
+        #expect(abs(last.x - 12.6) < 0.01 && abs(last.y / 4.6e9 - 1) < 0.05)
+    }
+
     @Test("a result file is read as it was written")
     func roundTrip() throws {
         let text = sample.json(isWhole: true)

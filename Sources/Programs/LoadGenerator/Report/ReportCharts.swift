@@ -12,14 +12,10 @@ struct ReportCharts {
         let due = "From when a record was due until"
         let (acknowledged, received) = ("\(due) it was acknowledged.", "\(due) a consumer had it.")
         let charts = [
-            overTime("Throughput in MB/s", .linear("MB/s"), "Solid: written. Dashed: read.") {
-                point, seconds in
-                Double(point.byteCount) / 1e6 / seconds
-            },
+            overTime(
+                "Throughput in MB/s", .linear("MB/s"), "Solid: written. Dashed: read.", Self.throughputs),
             backlog,
-            overTime("p99 over time", .latency, "Solid: acknowledgement. Dashed: end to end.") { point, _ in
-                point.latency.isEmpty ? nil : Double(point.latency.histogram.percentile(99))
-            },
+            overTime("p99 over time", .latency, "Solid: acknowledgement. Dashed: end to end.", Self.tails),
             percentiles("Acknowledgement", acknowledged, \.written),
             percentiles("End to end", received, \.read),
             histogram("Acknowledgement, histogram", acknowledged, \.written),
@@ -66,21 +62,32 @@ struct ReportCharts {
             title: title, x: .latency, y: .percent, caption: "Share of the records. " + caption, lines: lines)
     }
 
+    /// Leaves out a last interval that is not whole, because a few records in a moment make a high rate.
+    private static func throughputs(of flow: Flow) -> [Double?] {
+        // A run that is shorter than one interval has only that.
+        let seconds = min(Double(flow.intervalNanoseconds) / 1e9, max(flow.seconds, 1e-9))
+        return flow.wholePoints(within: flow.nanoseconds).map { Double($0.byteCount) / 1e6 / seconds }
+    }
+
+    /// Includes the last interval, which has all records of a stall that outlasts the run.
+    private static func tails(of flow: Flow) -> [Double?] {
+        flow.points.map { $0.latency.isEmpty ? nil : Double($0.latency.histogram.percentile(99)) }
+    }
+
+    /// - Parameter values: one for each interval.
     private func overTime(
-        _ title: String, _ axis: Chart.Axis, _ caption: String,
-        _ value: (Flow.Point, _ seconds: Double) -> Double?
-    ) -> Chart {
+        _ title: String, _ axis: Chart.Axis, _ caption: String, _ values: (Flow) -> [Double?]
+    )
+        -> Chart
+    {
         var lines: [Chart.Line] = []
         for (place, result) in results.enumerated() {
             for case (let flow?, let isDashed) in [
                 (result.measurement.written, false), (result.measurement.read, true),
             ] {
                 let seconds = Double(flow.intervalNanoseconds) / 1e9
-                let points = flow.wholePoints(within: flow.nanoseconds).enumerated().compactMap {
-                    number, point in
-                    // A run that is shorter than one interval has only that.
-                    let length = min(seconds, max(flow.seconds, 1e-9))
-                    return value(point, length).map { (Double(number + 1) * length, $0, false) }
+                let points = values(flow).enumerated().compactMap { number, value in
+                    value.map { (min(Double(number + 1) * seconds, flow.seconds), $0, false) }
                 }
                 lines.append(Chart.Line(place: place, isDashed: isDashed, points: points))
             }
