@@ -5,6 +5,7 @@ import functools
 import random
 import re
 import struct
+import threading
 import time
 from collections import Counter
 
@@ -12,7 +13,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from bench_runs import CLEAN, PROMPT_RETENTION, Run, bench, each, is_writing, names, write
+from bench_runs import CLEAN, PROMPT_RETENTION, Run, bench, each, names, write
 from cheating_proxy import FETCH, PRODUCE, Cheat, Cheater, RequestProxy, api_key
 from commands import dmq
 from kafka_installation import KafkaInstallation
@@ -201,27 +202,32 @@ def test_a_queue_is_read_on_after_an_unexpected_error(system, node):
 @pytest.mark.seconds(8)
 @pytest.mark.parametrize("shape", ["group", "transactions"])
 def test_records_that_the_log_loses_after_they_were_read_are_lost(system, node, shape):
+    is_read, is_cut = threading.Event(), threading.Event()
+    responses = []
+
+    def answer(request, ask):
+        # The run cannot end before it has looked at the log.
+        if api_key(request) == LIST_OFFSETS and is_read.is_set():
+            is_cut.wait(PATIENCE_SECONDS)
+        response = ask(request)
+        if api_key(request) == FETCH and DIGITS in response:
+            responses.append(response)
+            if len(responses) > 1:
+                is_read.set()
+        return response
+
+    address = node.behind_proxy(answer)
     node.start()
-    run = Run(
-        system,
-        *load(
-            4,
-            node.address,
-            "--set",
-            "partitionsPerTopic=1",
-            "--keep-topics",
-            "--prefix",
-            "cut",
-            *SHAPES[shape],
-        ),
-    )
-    eventually(lambda: is_writing(system, node.address))
+    options = [*each("--set", {"partitionsPerTopic": 1, "payloadFile": "value"}), *SHAPES[shape]]
+    run = Run(system, *load(4, address, *options, "--keep-topics", "--prefix", "cut"))
+    assert is_read.wait(PATIENCE_SECONDS)
     node.process.terminate()
     node.process.wait()
     (segment,) = node.data.glob("cut-*/*0.log")
     content = segment.read_bytes()
     segment.write_bytes(content[: 12 + struct.unpack_from(">i", content, 8)[0]])
     node.start()
+    is_cut.set()
     result = run.wait(1).result
     assert result["check"]["lost"] > 0
     if shape == "group":
@@ -247,7 +253,7 @@ def test_records_that_a_fetch_has_skipped_fail_the_run_but_are_not_lost(system, 
 
     address = node.behind_proxy(answer)
     node.start()
-    result = bench(system, *load(6, address, *PLAIN_PRODUCER, *LATE), status=1).result
+    result = bench(system, *load(12, address, *PLAIN_PRODUCER, *LATE), status=1).result
     assert result["check"]["lost"] == 0 < result["check"]["unread"]
     assert "but not lost" in result["firstError"]
 

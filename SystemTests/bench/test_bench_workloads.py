@@ -152,14 +152,16 @@ def test_consumers_wait_for_a_backlog_and_drain_it(system):
     assert result["endToEndMicroseconds"]["max"] > 2e6
 
 
-@pytest.mark.seconds(6)
+@pytest.mark.seconds(10)
 def test_the_rate_follows_a_ramp(system):
     broker = system.broker()
-    options = each("--set", {"producerRate": 100, "producerRateRamp": "2s=900, 2s=0, 3s=0, 3s=200"})
-    options += ["--duration", "4s", "--warm-up", "0s", "-o", "result.json", "-b", broker.address]
+    # Records that are late at the end of a run are not sent, so the ramp ends well before that.
+    ramp = "2s=900, 2s=0, 3s=0, 3s=200, 4s=200, 4s=0"
+    options = each("--set", {"producerRate": 100, "producerRateRamp": ramp})
+    options += ["--duration", "8s", "--warm-up", "0s", "-o", "result.json", "-b", broker.address]
     result = bench(system, "run", "ramp", *options, "--json").result
     assert result["check"] == CLEAN and result["written"]["records"] == pytest.approx(1200, abs=20)
-    assert result["settings"]["ramp"] and len(result["ramp"]) == 4
+    assert result["settings"]["ramp"] and len(result["ramp"]) == 6
     assert not any("rate was not reached" in note for note in result["notes"])
     assert "has no effect with --rate" in bench(system, "run", "ramp", "--rate", 5, "--dry-run").errors
     unpaced = ["run", "ramp", "--set", "producerRate=unlimited", "--dry-run"]
@@ -212,7 +214,7 @@ def test_a_mishandled_batch_is_reported(system, cheat):
         properties = ["acks=1", "max.in.flight.requests.per.connection=1", "linger.ms=20"]
         options = ["--set", "partitionsPerTopic=1", "--set", "messageSize=100", "--set", "payloadFile=value"]
         options += [word for pair in properties for word in ("-X", pair)]
-        options += ["--duration", "2s", "--warm-up", "0s"]
+        options += ["--duration", "5s", "--warm-up", "0s"]
         result = bench(system, "run", "latency", *options, "--json", "-b", address, status=1).result
     assert result["check"] == {**CLEAN, cheat.value: cheater.request.count(b"0123456789")}
 
@@ -244,12 +246,13 @@ def machines(system, address, *options):
 @pytest.mark.seconds(10)
 def test_machines_with_different_clocks_share_a_run_and_give_one_result(system):
     broker = system.broker()
-    options = ["--duration", "2s", "--warm-up", "0s", "-X", "linger.ms=100"]
+    options = ["--duration", "8s", "--warm-up", "0s", "-X", "linger.ms=100"]
     first, second = (run.wait().result for run in machines(system, broker.address, *options))
     for name in ("written", "read", "endToEndMicroseconds", "check", "clockErrorNanoseconds"):
         assert first[name] == second[name]
     assert first["check"] == CLEAN
-    assert 1000 < first["written"]["records"] == first["read"]["records"] <= 2000
+    # Each machine writes half of them.
+    assert 4000 < first["written"]["records"] == first["read"]["records"] <= 8000
     # A record waits for half of the linger time, on average. An hour would show either way.
     error = first["clockErrorNanoseconds"] / 1000
     assert 40_000 - error < first["endToEndMicroseconds"]["mean"]
