@@ -33,7 +33,7 @@ jobs:
           fetch-depth: 0
       # The checkout belongs to the runner's user, but the container runs as root.
       - run: git config --global --add safe.directory '*'
-      - if: contains(fromJSON('["system", "containers", "pods", "workflows"]'), matrix.step)
+      - if: contains(fromJSON('["system", "containers", "pods", "benchmarks", "workflows"]'), matrix.step)
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

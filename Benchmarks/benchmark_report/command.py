@@ -26,7 +26,7 @@ _RESULTS = Path(".build/benchmark-results")
 _SMOKE = Path(".build/benchmark-smoke")
 
 
-def _parse(arguments: Sequence[str]) -> argparse.Namespace:
+def parse_options(arguments: Sequence[str]) -> argparse.Namespace:
     names = [*PARTS, *OTHER_NAMES, *PRINTED]
     parser = new_parser("report", __doc__, names, rounds=LEAST_RUNS, has_nodes=False)
     add = parser.add_argument
@@ -36,7 +36,9 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     options = parser.parse_args(arguments)
     if options.repeat < LEAST_RUNS:
         parser.error(f"--repeat must be at least {LEAST_RUNS}")
-    options.only = list(dict.fromkeys(OTHER_NAMES.get(part, part) for part in options.only or []))
+    # These two are the same load, with and without Kafka.
+    others = OTHER_NAMES | ({"headline": "kafka"} if options.kafka else {"kafka": "headline"})
+    options.only = list(dict.fromkeys(others.get(part, part) for part in options.only or []))
     for part in options.only:
         if part in BESIDE_KAFKA and not options.kafka:
             parser.error(f"the part {part} needs --kafka")
@@ -99,7 +101,7 @@ def write_report(options: argparse.Namespace, root: Path) -> None:
 
 
 def main(arguments: Sequence[str]) -> None:
-    options = _parse(arguments)
+    options = parse_options(arguments)
     if options.kafka:
         kafka_version(options.kafka)
     if options.smoke:

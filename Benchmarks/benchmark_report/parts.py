@@ -22,6 +22,7 @@ _BUSIEST_SHARE = 0.8
 
 _BULK = "--total-bytes 512MiB --touch-bytes 2GiB"
 _SHORT = "--duration 2s --touch-bytes 0"
+_UNLIMITED = "--workload keyed --pace unlimited --warm-up 2s --duration 15s --touch-bytes 3GiB"
 
 # The name and unit of a figure of dmq-bench.
 Metric = tuple[str, str]
@@ -96,8 +97,7 @@ def _latency(measured: Measurements) -> str:
 
 
 def _kafka(measured: Measurements) -> str:
-    options = "--workload keyed --pace unlimited --warm-up 2s --duration 15s --touch-bytes 3GiB"
-    return _beside_kafka(measured, "no rate limit", options, _THROUGHPUT, _LASTING, _CPU, _MEMORY)
+    return _beside_kafka(measured, "no rate limit", _UNLIMITED, _THROUGHPUT, _LASTING, _CPU, _MEMORY)
 
 
 def _tls_keyed(measured: Measurements) -> str:
@@ -252,12 +252,13 @@ PARTS: dict[str, Callable[[Measurements], str]] = {
 OTHER_NAMES = {
     "keyed-at-rate": "keyed",
     "keyed-unlimited": "keyed",
-    "keyed-cloud": "cloud",
     "storage": "broker",
     "tiering": "backfill",
 }
 # Names that --only takes for benchmarks without a table on the page. Their output is printed.
 PRINTED = {
+    "headline": f"broker workload {_UNLIMITED}",
+    "keyed-cloud": "broker keyed --partitions 100 --nodes 3 --rate 2000 --duration 10s --disk cloud",
     "planner": "planner",
     "requests": "broker requests",
     "scrub": f"broker scrub --total-bytes 512MiB {_SHORT}",
