@@ -2,7 +2,6 @@
 
 import argparse
 import contextlib
-import functools
 import json
 import re
 import subprocess
@@ -14,7 +13,8 @@ from typing import Any, NamedTuple
 
 from clusters import ALONE, Cluster, Settings
 from common import BenchmarkError
-from harness import PROGRAM_SECONDS, ROOT, Finished, System
+from harness import PROGRAM_SECONDS, Finished, System
+from installed_programs import java_class_path
 
 RECORD_BYTES = 1024
 
@@ -82,19 +82,13 @@ def pace(seconds: float, megabytes: float | None) -> str:
     return f"--record-bytes {RECORD_BYTES} --warm-up 0s --duration {round(seconds * 1000)}ms {rate}"
 
 
-@functools.cache
-def installed(tool: str) -> str:
-    """Runs a script of tools that installs something, and returns the path that it prints."""
-    return subprocess.check_output([ROOT / tool], text=True).strip()
-
-
 def java_scenario(cluster: Cluster, settings: Settings, *words: object) -> list[object]:
     """The command for a scenario of SystemTests/java, with these properties of the client."""
     file = cluster.system.new_path("client.properties")
     file.write_text(
         "".join(f"{key}={value}\n" for key, value in {**cluster.client_settings, **settings}.items())
     )
-    return ["java", "-XX:+UseSerialGC", "-cp", installed("tools/setup/java-client"), "Scenario", file, *words]
+    return ["java", "-XX:+UseSerialGC", "-cp", java_class_path(), "Scenario", file, *words]
 
 
 def cpu_seconds(process: subprocess.Popen[bytes]) -> float:

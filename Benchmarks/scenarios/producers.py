@@ -15,10 +15,11 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from common.nodes import Site, installed, java_scenario, new_site
+from common.nodes import Site, java_scenario, new_site
 from common.options import count, new_parser, positive
 from common.tables import row, table
 from harness import PROGRAM_SECONDS
+from installed_programs import java_class_path
 from object_stores import MockStore, Request
 from racks import LEADERS_IN_FIRST_RACK, OBJECTS, THROUGH_BUCKET, RackCluster, bucket_settings, hide_cloud
 from scripts.waiting import wait_for
@@ -100,7 +101,7 @@ def main(arguments: Sequence[str]) -> None:
     options = parser.parse_args(arguments)
     clients, shares = options.only or _CLIENTS, []
     if "Java" in clients:
-        installed("tools/setup/java-client")
+        java_class_path()
     hide_cloud()
     print(table(["client", "partitions", *_FIGURES], []))
     for client in clients:

@@ -30,10 +30,11 @@ from confluent_kafka.admin import OffsetSpec
 
 from clusters import Settings
 from common import MissingRequirement
-from common.nodes import cpu_seconds, installed, java_scenario, new_site
+from common.nodes import cpu_seconds, java_scenario, new_site
 from common.options import count, new_parser, positive, program
 from common.rounds import Figures, alternate, compare, show
 from delayed_store import DelayedStore, LightStore
+from installed_programs import installed, java_class_path
 from numbered_records import RECORD_BYTES, Writer
 from racks import LEADERS_IN_FIRST_RACK, THROUGH_BUCKET, RackCluster, Region, enter_namespace, new_region
 from scripts import namespaces
@@ -237,7 +238,7 @@ def main(arguments: Sequence[str]) -> None:
     if {"throughput", "producers", "off"} & set(parts):
         installed("tools/rdkafka-performance")
     if "producers" in parts and shutil.which("java"):
-        installed("tools/setup/java-client")
+        java_class_path()
     enter_namespace()
     proxy = LightStore if options.light else DelayedStore
     with (

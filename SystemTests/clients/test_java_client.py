@@ -1,11 +1,10 @@
 """Kafka's Java client, with the scenarios in SystemTests/java."""
 
-
 import pytest
 
 from clusters import Cluster
 from harness import AUTHORIZER, listener
-from kafka_installation import java_class_path
+from installed_programs import java_class_path
 
 pytestmark = [pytest.mark.release, pytest.mark.seconds(30)]
 

@@ -121,7 +121,7 @@ def test_a_report_shows_the_figures_in_the_result_file_of_a_release(system, rele
 def compare_client(interface, release, name="client-interface.txt"):
     """Returns the exit status, and the changes that break programs of the release."""
     released = RELEASED / release / name
-    command = [sys.executable, ROOT / "tools/interfaces/client_interface.py", "compare", interface, released]
+    command = [sys.executable, ROOT / "tools/client_interface.py", "compare", interface, released]
     done = subprocess.run(command, capture_output=True, text=True)
     return done.returncode, done.stderr
 

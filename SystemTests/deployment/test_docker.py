@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from containers import conda_program
 from guest_images import CACHE, GUEST
 from guests import GUEST_SECONDS, Guest
 from harness import ROOT, System
+from installed_programs import conda_program
 from scripts.waiting import wait_for
 
 pytestmark = [pytest.mark.release, pytest.mark.pods]

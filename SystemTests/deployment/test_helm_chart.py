@@ -10,8 +10,9 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from containers import HOST_ADDRESS, Host, conda_program, exchange
+from containers import HOST_ADDRESS, Host, exchange
 from control_planes import CHART
+from installed_programs import conda_program
 
 pytestmark = [pytest.mark.release, pytest.mark.containers, pytest.mark.seconds(30)]
 

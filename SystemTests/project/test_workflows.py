@@ -117,7 +117,7 @@ def tagged_checkout(
         "archive/bin/dmq": f"echo dmq {program}",
         "tools/package": 'mkdir "$2" && tar -czf "$2/dmq-1.2.3-linux-test.tar.gz" archive',
         "tools/image": image,
-        "tools/setup/conda-program": "echo tools/helm",
+        "tools/conda-program": "echo tools/helm",
         "tools/helm": '[ "$1" = lint ] || echo >"$4/dmq-1.2.3.tgz"',
     }
     for name, text in files.items():

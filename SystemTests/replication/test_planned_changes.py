@@ -4,7 +4,6 @@ import collections
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +16,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from harness import ROOT, suspend
+from installed_programs import java_class_path
 from relays import LIST_GROUPS, METADATA
 from scripts.frames import connect, request_on
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -185,7 +185,7 @@ def start_client(system, cluster, name, end):
         return system.start(name, sys.executable, "-B", script, name, cluster.bootstrap, name, end)
     properties = system.new_path("client.properties")
     properties.write_text(f"bootstrap.servers={cluster.bootstrap}\n")
-    classes = subprocess.check_output([ROOT / "tools/setup/java-client"], text=True).strip()
+    classes = java_class_path()
     options = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "--class-path", classes]
     return system.start(name, "java", *options, "Scenario", properties, "steady", name, end)
 

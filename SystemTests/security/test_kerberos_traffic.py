@@ -8,7 +8,7 @@ import time
 import pytest
 
 from clusters import ALONE, NODES, Cluster
-from harness import ROOT
+from installed_programs import java_class_path
 from kafka_installation import JAVA_OPTIONS, KafkaInstallation
 from realms import (
     MODULE,
@@ -209,7 +209,7 @@ def test_a_mirror_logs_in_with_a_file_on_the_brokers_and_spares_the_kdc(system, 
 
 
 def start_java(realm, properties, *arguments):
-    class_path = subprocess.check_output([ROOT / "tools/setup/java-client"], text=True).strip()
+    class_path = java_class_path()
     options = [*JAVA_OPTIONS, f"-Djava.security.krb5.conf={realm.file}", "--class-path", class_path]
     file = write_properties(realm.system, properties)
     return realm.system.start("java", "java", *options, "Scenario", file, *arguments)

@@ -11,7 +11,7 @@ from pathlib import Path
 _OLD_FILES = {
     "Benchmarks/AllocationCounter": "counter.c include/CAllocationCounter.h",
     "Benchmarks/CBaseline": "append.c ceiling.c child.c crowd.c frames.h include/CBaseline.h load.c load.h"
-    " loads.c look.c measure.c send.c",
+    " look.c measure.c send.c",
     "Sources/Admin/CConsole": "include/CConsole.h pages.c",
     "Sources/CLibraries": "CCurl/shim.h CLZ4/shim.h CLiburing/shim.h CLinux/shim.h CMicrohttpd/shim.h"
     " COpenSSL/shim.h CSQLite/shim.h CSnappy/shim.h CZlib/shim.h CZstd/shim.h",

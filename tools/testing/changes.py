@@ -18,7 +18,7 @@ SYSTEM_TESTS = Path("SystemTests")
 # These decide how everything is built, installed or checked.
 _AFFECT_ALL = re.compile(
     r"Package\.swift|pyproject\.toml|(.*/)?\.swift-format"
-    r"|tools/(install|python-environment|system-tests|test|testing/(?!test_).*|client-.*|interfaces/.*)"
+    r"|tools/(install|python-environment|system-tests|test|testing/(?!test_).*|client[-_].*)"
 )
 
 

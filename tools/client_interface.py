@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parent.parent
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ def parse_symbol(symbol: dict[str, Any]) -> Declaration:
 @functools.cache
 def declarations_of(built: str, module: str) -> list[Declaration]:
     with tempfile.TemporaryDirectory(prefix="dmq-symbols.") as folder:
-        if subprocess.run([ROOT / "tools/interfaces/client-symbols", folder, built, module]).returncode:
+        if subprocess.run([ROOT / "tools/client-symbols", folder, built, module]).returncode:
             sys.exit(f"tools/client-interface: cannot read the module {module} in {built}")
         graphs = [json.loads(file.read_bytes()) for file in Path(folder).glob("*.json")]
     return [parse_symbol(symbol) for graph in graphs for symbol in graph["symbols"]]
