@@ -73,11 +73,12 @@ struct ExemptHostTests {
             core.configuration, copier: copier, hostLimits: HostLimits(core.lane, resolver, core.logger),
             logger: core.logger)
         func run(until isDone: () -> Bool) -> Bool {
-            for _ in 0..<3_000 where !isDone() {
+            for _ in Attempts() {
+                if isDone() { return true }
                 fixture.clock.advance(milliseconds: 100)
                 core.lane.turn(waitNanoseconds: 1_000_000)
             }
-            return isDone()
+            return false
         }
         settings.updateConnectionLimits()
         #expect(run { !fixture.sink.lines(containing: "not resolved", "peer").isEmpty })

@@ -42,9 +42,10 @@ final class OperationContext {
 
     /// Lets time pass until something is so.
     func waitUntil(_ condition: () throws -> Bool) throws {
-        for _ in 0..<2_000 {
+        for (round, _) in Attempts().enumerated() {
             if try condition() { return }
-            node.advance(milliseconds: 10)
+            // After 20 s the node's clock stands still, so that no time-out passes while its threads work.
+            node.advance(milliseconds: round < 2_000 ? 10 : 0)
         }
         throw OperationFailure.neverTrue
     }

@@ -1,6 +1,7 @@
 import Base
 import KafkaProtocol
 import RecordFormat
+import SimulationKit
 import SystemIO
 import Testing
 
@@ -65,9 +66,8 @@ import Testing
 
     // MARK: The audit topic
 
-    /// Each attempt is a round trip to the node.
     private func poll(until isDone: () throws -> Bool) throws {
-        for _ in 0..<100_000 { if try isDone() { return } }
+        for _ in Attempts() { if try isDone() { return } }
         Issue.record("the condition has not become true")
     }
 

@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// Nodes of one cluster, each a `dmq server` of its own, which end with their owner.

@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// What the REST interface of any node says of the whole cluster.

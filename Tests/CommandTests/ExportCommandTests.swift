@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// `dmq cluster export`, asked with the sqlite3 program.

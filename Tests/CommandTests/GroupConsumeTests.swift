@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// `dmq consume` with several topics, patterns and groups, against a broker that runs.

@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// Tests with the `server.properties` of Kafka 4.1, without its comments. Users migrating from Kafka try this

@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 @Suite("dmq up, dmq chaos and dmq cluster format")

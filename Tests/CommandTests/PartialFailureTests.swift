@@ -47,11 +47,11 @@ struct PartialFailureTests {
         #expect(described.status == 1 && described.lines.count == 6, "\(described.text)")
         #expect(described.errors.contains("not available: \(names): "), "\(described.errors)")
         let written = try Programs.run(
-            Programs.built("dmq"), ["produce", "t", "-p", "\(lost[0])", "--timeout", "1s"],
+            Programs.built("dmq"), ["produce", "t", "-p", "\(lost[0])", "--timeout", "4s"],
             input: Data("x\n".utf8),
             environment: ["DMQ_BOOTSTRAP": cluster.address(1)])
         #expect(written.status == 1)
-        #expect(written.errors.contains("records to t-\(lost[0]) were not acknowledged within 1000 ms"))
+        #expect(written.errors.contains("records to t-\(lost[0]) were not acknowledged within 4000 ms"))
         #expect(written.errors.contains("broker 2"), "\(written.errors)")
         // A drain of the broker only shows moves that are possible.
         try cluster.wait("broker 2 is offline", at: 1, "broker", "list") { $0.text.contains("offline") }

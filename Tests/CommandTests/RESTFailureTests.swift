@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 @Suite("The REST interface while brokers fail")

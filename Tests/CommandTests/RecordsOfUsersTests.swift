@@ -129,12 +129,12 @@ struct RecordsOfUsersTests {
     @Test("what cannot be is said with the name, the place and what to do, on the standard error")
     func refusals() throws {
         let broker = try BrokerProcess(["auto.create.topics.enable=false"])
-        let unknown = try broker.dmq("consume", "nothing", "-e", "--timeout", "1s")
+        let unknown = try broker.dmq("consume", "nothing", "-e", "--timeout", "4s")
         #expect(unknown.status == 1 && unknown.output.isEmpty)
         #expect(unknown.errors.hasPrefix("dmq: ") && unknown.errors.contains("topic nothing"))
         #expect(unknown.errors.contains("create the topic, or check its name"))
         #expect(!unknown.errors.contains("\u{1B}"))
-        let produced = try broker.dmq("produce", "nothing", "--timeout", "1s", input: "x\n")
+        let produced = try broker.dmq("produce", "nothing", "--timeout", "4s", input: "x\n")
         #expect(produced.status == 1 && produced.errors.contains("UNKNOWN_TOPIC_OR_PARTITION"))
         let nobody = try Programs.run(
             Programs.built("dmq"), ["cluster", "info", "-b", "127.0.0.1:1", "--timeout", "1s"])

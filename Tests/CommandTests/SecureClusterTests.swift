@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// Three nodes whose listeners all use SASL, as docs/reference/security.md describes them.

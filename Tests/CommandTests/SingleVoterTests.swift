@@ -1,4 +1,5 @@
 import Foundation
+import SimulationKit
 import Testing
 
 /// Clusters of several brokers with one controller, whose ID the others cannot derive from the voters.

@@ -228,12 +228,14 @@ import Testing
             let consumer = try Consumer(client)
             try await warm(client)
             consumer.assign([place: .offset(.zero)])
-            #expect(try await consumer.fetch(milliseconds: 1000) == nil)
+            repeat {
+                #expect(try await consumer.fetch(milliseconds: 1000) == nil)
+            } while broker.state.withLock { $0.counts[.fetch] == nil }
         }
         // Pauses of 1, 2, 4... ms leave room for a dozen attempts in a second, and a few at once before them;
         // pauses that do not grow would leave room for hundreds.
         let count = broker.state.withLock { $0.counts[.fetch] ?? 0 }
-        #expect(count >= 1 && count <= 24, "\(count) fetches")
+        #expect(count <= 24, "\(count) fetches")
     }
 
     @Test("a reader whose task is cancelled waits no longer")

@@ -261,7 +261,7 @@ import Testing
         }
         try await withClient(of: broker, longestBackoffMilliseconds: 60_000) { client in
             var configuration = small()
-            configuration.deliveryMilliseconds = 1000
+            configuration.stallMilliseconds = 1000
             try await warm(client)
             let producer = try Producer(client, configuration)
             await #expect(throws: ClientError.self) {

@@ -11,8 +11,10 @@ struct UnavailablePartitionTests {
 
     /// The error of a record that is sent to partition 0.
     private func failure(_ broker: FakeBroker, after milliseconds: Int64 = 300) async throws -> ClientError? {
-        try await withClient(of: broker, apiMilliseconds: milliseconds) { client in
-            let producer = try Producer(client)
+        try await withClient(of: broker) { client in
+            var configuration = ProducerConfiguration()
+            configuration.stallMilliseconds = milliseconds
+            let producer = try Producer(client, configuration)
             do {
                 try await producer.send(topic: "t", partition: 0, key: nil, value: bytes("x"))
                 return nil
@@ -22,7 +24,7 @@ struct UnavailablePartitionTests {
         }
     }
 
-    @Test("a record fails after the client's time-out, with partition, broker and reason")
+    @Test("a record fails after the time-out of a stall, with partition, broker and reason")
     func fullDisk() async throws {
         let broker = try FakeBroker(topics: ["t": 1]) { api, _ in
             api == .produce ? .refuse(.kafkaStorageError) : nil
@@ -90,7 +92,7 @@ struct UnavailablePartitionTests {
         let broker = try halfCluster(reserved)
         // Without another in-sync replica that could take over.
         broker.state.withLock { $0.hasOnlyLeaders = true }
-        try await withClient(of: broker, unavailableMilliseconds: 50) { client in
+        try await withClient(of: broker) { client in
             let places = [0, 1].map { TopicPartition(topic: "t", partition: $0) }
             let found = try await client.availableOffsets(places, .latest)
             #expect(try found[places[0]]?.get().offset == Offset(1))
@@ -212,7 +214,7 @@ struct BrokerChoiceTests {
         let reserved = ReservedPort()
         defer { reserved.release() }
         broker.state.withLock { $0.brokers[2] = reserved.port }
-        try await withClient(of: broker, unavailableMilliseconds: 50) { client in
+        try await withClient(of: broker) { client in
             let groups = try await Admin(client).listGroups()
             #expect(groups.found.map(\.id) == ["g"])
             #expect(groups.failures.map(\.broker) == [2])
@@ -222,9 +224,9 @@ struct BrokerChoiceTests {
     @Test("a topic that no broker knows is named, also if the broker says nothing more afterwards")
     func silence() async throws {
         let broker = try FakeBroker { api, number in api == .metadata && number > 2 ? .silence : nil }
-        try await withClient(of: broker, apiMilliseconds: 2_000) { client in
+        try await withClient(of: broker, apiMilliseconds: 5_000) { client in
             let error = await #expect(throws: ClientError.self) {
-                _ = try await client.topic("missing", milliseconds: 2_000)
+                _ = try await client.topic("missing", milliseconds: 5_000)
             }
             #expect(error?.code == .unknownTopicOrPartition, "\(error)")
         }

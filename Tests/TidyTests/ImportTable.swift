@@ -469,7 +469,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
             "LogStorage", "Settings", "DMQClient", "ClusterTools", "AdminCommands", "CommandSupport",
-            "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram",
+            "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram", "SimulationKit",
         ], system: testing),
     ModuleRule(
         "DMQClientTests", level: testLevel,
