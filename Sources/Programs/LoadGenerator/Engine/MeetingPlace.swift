@@ -1,5 +1,5 @@
 import Base
-import DMQClient
+@_spi(Commands) import DMQClient
 internal import KafkaProtocol
 import RecordFormat
 import SystemIO
