@@ -289,11 +289,12 @@ def test_the_wait_for_consumers_counts_from_the_end_of_an_outage(system, node):
     writes = []
 
     def answer(request, ask):
+        response = ask(request)
         if api_key(request) == PRODUCE:
             writes.append(time.monotonic())
         elif writes and api_key(request) in (FETCH, LIST_OFFSETS):
             time.sleep(max(0, writes[0] + (95 if is_late_fetch(request) else 40) - time.monotonic()))
-        return ask(request)
+        return response
 
     address = node.behind_proxy(answer)
     node.start()
