@@ -12,12 +12,12 @@ final class ClusterProcesses {
     /// - Parameters:
     ///   - voters: node IDs of those that keep the metadata from the beginning.
     ///   - others: that follow them.
-    ///   - settings: further settings of each voter.
+    ///   - settings: further settings of each node.
     init(voters: [Int], others: [Int] = [], settings: (Int) -> [String] = { _ in [] }) throws {
         for id in voters { ports[id] = try Ports.reserve() }
         let named = voters.map { "\($0)@127.0.0.1:\(port($0))" }.joined(separator: ",")
         for id in voters { try start(id, ["controller.quorum.voters=\(named)"] + settings(id)) }
-        for id in others { try join(id, knowing: voters) }
+        for id in others { try join(id, knowing: voters, settings(id)) }
     }
 
     /// Starts a single node that is configured without any other nodes.
@@ -75,9 +75,22 @@ final class ClusterProcesses {
         process.waitUntilExit()
     }
 
-    /// Sends a signal to a node, such as SIGSTOP.
-    func signal(_ id: Int, _ number: Int32) {
-        if let process = processes[id] { kill(-process.processIdentifier, number) }
+    /// Returns when all threads of a node stand still. After SIGSTOP alone, some run on for a while.
+    func suspend(_ id: Int) throws {
+        let parent = try #require(processes[id]).processIdentifier
+        kill(-parent, SIGSTOP)
+        func read(_ path: String) -> String { (try? String(contentsOfFile: path, encoding: .utf8)) ?? "" }
+        // The node is the child of `timeout`.
+        let pid = try #require(read("/proc/\(parent)/task/\(parent)/children").split(separator: " ").first)
+        for _ in Attempts() {
+            let threads = try FileManager.default.contentsOfDirectory(atPath: "/proc/\(pid)/task")
+            if threads.allSatisfy({ read("/proc/\(pid)/task/\($0)/stat").contains(") T ") }) { return }
+        }
+        Issue.record("node \(id) does not stand still")
+    }
+
+    func resume(_ id: Int) {
+        if let process = processes[id] { kill(-process.processIdentifier, SIGCONT) }
     }
 
     deinit { for id in processes.keys { stop(id) } }

@@ -67,14 +67,15 @@ struct RESTFailureTests {
 
     @Test("a record whose leader changes after the append is not sent again, and may be written")
     func leaderChange() throws {
-        // The paused broker must stay in sync, or the record is committed without it.
+        // The paused broker must stay in sync, or the record is committed without it. Any node could report
+        // its silence.
         let cluster = try cluster(["broker.session.timeout.ms=60000", "dmq.broker.silence.timeout.ms=0"])
         let path = "storage/topics/t/partitions/0"
         try cluster.dmq("topic", "create", "t", "--replication-factor", "3", at: 1)
         try place("t", on: [1, 2, 3], cluster)
         try ask(cluster, 1, "metadata/reassignments", #"{"topic":"t","partition":0,"replicas":[2,1,3]}"#)
         // The record reaches broker 2, and waits for broker 3.
-        cluster.signal(3, SIGSTOP)
+        try cluster.suspend(3)
         let output = Pipe()
         let writer = Programs.process(
             URL(fileURLWithPath: "/usr/bin/curl"), curl(cluster, 1, path, #"{"value":"only-once"}"#))
@@ -86,7 +87,7 @@ struct RESTFailureTests {
         }
         try ask(cluster, 1, "metadata/elections", #"{"topic":"t","partition":0,"type":"PREFERRED"}"#)
         try ask(cluster, 2, "metadata/topics/t?consistency=linearizable")
-        cluster.signal(3, SIGCONT)
+        cluster.resume(3)
         let answer = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
         writer.waitUntilExit()
         #expect(answer.contains(#""mayBeWritten":true"#), "\(answer)")
