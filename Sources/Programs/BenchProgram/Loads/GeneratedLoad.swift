@@ -3,9 +3,7 @@ import CBaseline
 import LoadGenerator
 
 /// A run of the load generator on the nodes of a benchmark.
-final class GeneratedLoad: @unchecked Sendable {
-    // @unchecked: `run` is used by one task at a time, while the calling thread waits for that task.
-
+final class GeneratedLoad {
     let cluster: TestedCluster
     /// The result of the last measurement, even if that has failed.
     private(set) var result: LoadResult?
@@ -21,8 +19,8 @@ final class GeneratedLoad: @unchecked Sendable {
         _ load: BenchmarkLoad, on cluster: TestedCluster, _ body: (GeneratedLoad) throws -> Sample
     ) throws -> Sample {
         let generated = try GeneratedLoad(load, on: cluster)
-        defer { _ = try? blocking { await generated.run.close() } }
-        try blocking { try await generated.run.warmUp() }
+        defer { _ = try? generated.perform { await $0.close() } }
+        try generated.perform { try await $0.warmUp() }
         return try body(generated)
     }
 
@@ -39,11 +37,11 @@ final class GeneratedLoad: @unchecked Sendable {
         let diskReads = growth { [cluster] in cluster.child(of: 0)?.ioCount("read_bytes") }
         var traffic: Measurement?
         var sample = try cluster.measured { _ in
-            traffic = try blocking({ try await self.run.measureTraffic() }, meanwhile: meanwhile)
+            traffic = try perform({ try await $0.measureTraffic() }, meanwhile: meanwhile)
         }
         sample[.diskReads] = diskReads().map { $0 / 1e6 / sample.seconds }
         // The look at the logs is no part of the load.
-        result = try traffic.map { traffic in try blocking { await self.run.result(traffic) } }
+        result = try traffic.map { traffic in try perform { await $0.result(traffic) } }
         guard let result, result.fault == nil, let written = result.measurement.written else {
             throw BenchmarkError.wrongResult(result?.fault ?? "nothing was written")
         }
@@ -59,6 +57,16 @@ final class GeneratedLoad: @unchecked Sendable {
             sample[.worstDeliveryLatency] = Double(read.worstLatency(within: durationNanoseconds)) / 1000
         }
         return sample
+    }
+
+    /// The task must not hold the cluster. It could release it last, and the program would end meanwhile,
+    /// without removing the nodes' files.
+    private func perform<Value: Sendable>(
+        _ step: @escaping @Sendable (LoadRun) async throws -> Value, meanwhile: () throws -> Void = {}
+    ) throws -> Value {
+        // One task at a time uses it, while this thread waits for that task.
+        nonisolated(unsafe) let run = run
+        return try blocking({ try await step(run) }, meanwhile: meanwhile)
     }
 }
 
