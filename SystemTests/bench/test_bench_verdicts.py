@@ -313,6 +313,13 @@ def test_machines_agree_on_what_was_deleted(system, node):
     assert first["check"]["deleted"] == first["written"]["records"] - first["read"]["records"] > 0
 
 
+def has_kafka_failed(system, shape, error):
+    """After a kill, Kafka can refuse a transaction's batch, or never write the markers of its commit."""
+    logs = "".join(log.read_text(errors="replace") for log in system.folder.glob("*-kafka.log"))
+    skipped = rf"send transaction markers for {shape.replace(' ', '-')}-.* can be skipped"
+    return "was aborted" in error or ("unread, but not lost" in error and re.search(skipped, logs))
+
+
 @pytest.mark.release
 @pytest.mark.seconds(60)
 @pytest.mark.parametrize("seed", range(10))
@@ -358,9 +365,8 @@ def test_no_verdict_is_false_under_kills_quotas_and_retention(system, node, requ
         outcome = run.wait(None)
         print(name, outcome.status, outcome.result["check"], outcome.result["notes"])
         assert verdict(outcome.result) == CLEAN and outcome.result["check"]["lost"] == 0, name
-        # Kafka can refuse a transaction's batch after a kill. The run is right to fail then.
-        was_aborted = node.kafka and "was aborted" in outcome.result.get("firstError", "")
-        assert outcome.status == 0 or was_aborted, outcome.result["firstError"]
+        error = outcome.result.get("firstError", "")
+        assert outcome.status == 0 or (node.kafka and has_kafka_failed(system, name, error)), error
     for cheat, run in cheated.items():
         result, stored = run.wait(1).result, node.stored_stamps(cheat.value)
         # Without idempotence, a kill can repeat a batch too.

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.release
 @pytest.mark.parametrize(
     ("command", "figure"),
     [
-        ("schemas --repeat 1 --versions 100 --records 2000 --topics 20 --searched 2000", "imports"),
+        ("schemas --repeat 1 --versions 100 --records 2000 --topics 20 --searched 2000", "search"),
         ("cache --only lasting --seconds 1", "lasting"),
         ("producers --only librdkafka --partitions 3 --rate 300 --seconds 2", "librdkafka"),
         ("clients --connections 20 --listings 2", "clients listed"),
