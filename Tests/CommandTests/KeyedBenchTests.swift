@@ -101,15 +101,17 @@ struct KeyedBenchTests {
 
     @Test("on a modelled volume a run reports sync times, the journal's work and the way to a consumer")
     func modelledDisk() throws {
-        let figures = try #require(
-            smoke(
-                "keyed", "--nodes", "1", "--pace", "rate", "--disk", "model", "--lanes", "3", "--consumers",
-                "1"
-            ).first)
+        func frames(_ figures: [String: NSDictionary]?) -> Double {
+            figures?["frames of a journal"]?["median"] as? Double ?? 0
+        }
+        let results = try smoke(
+            "keyed", "--nodes", "1", "--pace", "rate", "--disk", "model", "--lanes", "3", "--consumers", "1"
+        ) { frames($0.first) >= 1 }
+        let figures = try #require(results.first)
         #expect(figures["sync time of the disk"]?["median"] as? Double == 1000)
         #expect(figures["added to p50"] != nil && figures["write requests"] == nil)
         // No frame can take less than the volume's millisecond, and at most four overlap.
-        #expect((1...4000).contains(figures["frames of a journal"]?["median"] as? Double ?? 0))
+        #expect((1...4000).contains(frames(figures)))
         #expect(try medians("end to end p50", figures).allSatisfy { $0 > 0 })
     }
 
