@@ -104,8 +104,9 @@ struct KeyedBenchTests {
         func frames(_ figures: [String: NSDictionary]?) -> Double {
             figures?["frames of a journal"]?["median"] as? Double ?? 0
         }
+        // A journal is created only after some syncs have overlapped.
         let results = try smoke(
-            "keyed", "--nodes", "1", "--pace", "rate", "--disk", "model", "--lanes", "3", "--consumers", "1"
+            "keyed", "--nodes", "1", "--rate", "2000", "--disk", "model", "--lanes", "3", "--consumers", "1"
         ) { frames($0.first) >= 1 }
         let figures = try #require(results.first)
         #expect(figures["sync time of the disk"]?["median"] as? Double == 1000)

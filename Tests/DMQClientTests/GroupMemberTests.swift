@@ -38,6 +38,23 @@ struct GroupMemberTests {
         }
     }
 
+    @Test("an automatic commit that is too large for one batch takes several requests")
+    func largeCommit() async throws {
+        let broker = try FakeBroker(topics: ["t": 100])
+        try broker.append("t", 0, [Record(offset: .zero, timestamp: Timestamp(1), value: [1])])
+        var configuration = configuration
+        configuration.groupID = String(repeating: "g", count: 12_000)
+        (configuration.start, configuration.commitMilliseconds) = (.earliest, 3_600_000)
+        try await withClient(of: broker) { [configuration] client in
+            try await client.withGroupConsumer(configuration) { consumer in
+                for try await _ in consumer.batches { break }
+                while try await consumer.positions().count < 100 {}
+                broker.state.withLock { $0.counts[.offsetCommit] = 0 }
+            }
+        }
+        #expect(broker.state.withLock { [$0.counts[.offsetCommit], $0.group.offsets.count] } == [3, 100])
+    }
+
     @Test("a member that the coordinator has forgotten joins as a new one, and commits nothing before")
     func forgotten() async throws {
         let broker = try FakeBroker(topics: ["t": 1])

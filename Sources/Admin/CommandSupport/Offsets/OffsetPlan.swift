@@ -1,16 +1,11 @@
 import Base
 internal import ClusterRules
 internal import ClusterTools
-package import DMQClient
+@_spi(Commands) package import DMQClient
 package import RecordFormat
 
 /// The new offsets of one group, together with those that it has now.
 package struct OffsetPlan: Sendable {
-    /// A coordinator writes a commit as one batch, of at most 1 MiB by default.
-    private static let commitByteCount = 512 << 10
-    /// The bytes of an offset's record beside its names and its metadata, rounded up.
-    private static let recordByteCount = 64
-
     package let group: String
     package let isShareGroup: Bool
     package let stored: [TopicPartition: GroupOffset]
@@ -124,9 +119,6 @@ package struct OffsetPlan: Sendable {
 
     private var commits: [[TopicPartition: GroupOffset]] {
         let offsets = positions.compactMap { position in position.offset.map { (position.partition, $0) } }
-        let portions = offsets.portions(ofAtMost: Self.commitByteCount) { partition, offset in
-            Self.recordByteCount + group.utf8.count + partition.topic.utf8.count + offset.metadata.utf8.count
-        }
-        return portions.map { Dictionary($0) { $1 } }
+        return GroupOffset.commits(of: offsets, group: group)
     }
 }

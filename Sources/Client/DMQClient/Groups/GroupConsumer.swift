@@ -117,7 +117,10 @@ public final class GroupConsumer: @unchecked Sendable {
         if configuration.commitMilliseconds == nil { return }
         state.withLock { $0.lastCommit = now }
         do throws(ClientError) {
-            try await commit(try await positions())
+            let offsets = try await positions().map { ($0.key, GroupOffset(offset: $0.value)) }
+            for some in GroupOffset.commits(of: offsets, group: configuration.groupID) {
+                try await commit(some.mapValues(\.offset))
+            }
         } catch {
             // The next `poll` tells about a loss; everything else is repeated with the next commit.
             if error.recovery == .giveUp && error.code != .rebalanceInProgress { throw error }

@@ -39,7 +39,8 @@ public struct GroupConsumerConfiguration: Sendable {
     /// on until then, so a slow reader is not taken for a dead process. A rebalance waits as long for each
     /// member.
     public var pollMilliseconds: Int32 = 300_000
-    /// The pause between two automatic commits; nil: the program commits itself.
+    /// The pause between two automatic commits; nil: the program commits itself. The offsets of thousands of
+    /// partitions are committed in several requests, because Kafka refuses a commit of over 1 MiB.
     public var commitMilliseconds: Int64? = 5_000
     /// Where to begin in partitions without a committed offset.
     public var start = StartPosition.latest

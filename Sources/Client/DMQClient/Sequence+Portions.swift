@@ -1,7 +1,7 @@
 extension Sequence {
     /// Divides the elements, in their order, for requests of a limited size. An element that is heavier than
     /// the limit gets a portion of its own.
-    public func portions(ofAtMost limit: Int, weight: (Element) -> Int) -> [[Element]] {
+    @_spi(Commands) public func portions(ofAtMost limit: Int, weight: (Element) -> Int) -> [[Element]] {
         var (portions, room) = ([[Element]](), 0)
         for element in self {
             let own = weight(element)
