@@ -228,14 +228,16 @@ import Testing
             let consumer = try Consumer(client)
             try await warm(client)
             consumer.assign([place: .offset(.zero)])
-            repeat {
+            // On a busy machine, the first request may take longer than one wait.
+            for _ in 0..<30 {
                 #expect(try await consumer.fetch(milliseconds: 1000) == nil)
-            } while broker.state.withLock { $0.counts[.fetch] == nil }
+                if broker.state.withLock({ $0.counts[.fetch] != nil }) { break }
+            }
         }
         // Pauses of 1, 2, 4... ms leave room for a dozen attempts in a second, and a few at once before them;
         // pauses that do not grow would leave room for hundreds.
         let count = broker.state.withLock { $0.counts[.fetch] ?? 0 }
-        #expect(count <= 24, "\(count) fetches")
+        #expect(count >= 1 && count <= 24, "\(count) fetches")
     }
 
     @Test("a reader whose task is cancelled waits no longer")
