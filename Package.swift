@@ -2,7 +2,7 @@
 import PackageDescription
 
 // This file is long because a manifest cannot be split.
-// Tests/TidyTests holds the table of allowed imports, and compares it with this file and with the sources.
+// It alone states the graph of imports. Tests/TidyTests compares the sources and the layers with it.
 
 // Without MemberImportVisibility: which module of the C library a type like `timespec` is said to come from
 // depends on the order in which the compiler builds them, so that the same sources would build on one day and

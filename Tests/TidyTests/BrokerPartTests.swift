@@ -4,7 +4,7 @@ import Testing
 /// optimized as a whole; the compiler keeps the broker's other parts in order.
 private let coreParts = [
     "Waiting", "Configuration", "Counters", "Peers", "Quotas", "LaneState", "Controller", "Disks", "Replicas",
-    "Lane", "Quorum", "Produce", "Fetch", "Feeds", "Writing", "Routing",
+    "Lane", "Health", "Losses", "Quorum", "Produce", "Fetch", "Feeds", "Writing", "Routing",
 ]
 
 extension ProjectFile {
@@ -72,14 +72,12 @@ func brokerPartFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test("the broker's parts have no cycle, and only the assembly knows the services")
     func order() { expectNone(brokerPartFaults(Repository.sources)) }
 
-    @Test("the table of imports lets only the assembly import a service")
+    @Test("only the assembly depends on a service or on the handlers")
     func services() {
-        let services = Set(
-            Repository.sources.filter { $0.path.hasPrefix("Sources/Services/") }.compactMap(\.target))
-        let users = moduleRules.filter {
-            !$0.name.hasSuffix("Tests") && !services.isDisjoint(with: $0.imports)
-        }
-        #expect(users.map(\.name) == ["Broker"])
+        let services = Repository.sources.filter { $0.path.hasPrefix("Sources/Services/") }
+        let hosted = Set(services.compactMap(\.target) + ["BrokerHandlers"])
+        let users = packageTargets.filter { !$0.key.hasSuffix("Tests") && !hosted.isDisjoint(with: $0.value) }
+        #expect(Array(users.keys) == ["Broker"])
     }
 
     @Test(

@@ -20,7 +20,7 @@ func importLines(in code: [String]) -> [ImportLine] {
 }
 
 /// The targets that a package manifest declares, with the dependencies of each. Understands the few forms
-/// that ours uses; a target that it cannot read is missed and then missing from the table's point of view.
+/// that ours uses; a target that it cannot read is missed, and its folder is then reported as no target.
 func declaredTargets(in manifest: String) -> [String: [String]] {
     func words(_ list: Substring) -> [String] { list.matches(of: /"([^"]+)"/).map { String($0.1) } }
     var named: [Substring: [String]] = [:]
@@ -52,66 +52,60 @@ func declaredFolders(in manifest: String) -> [String] {
     return named + layered + declaredTargets(in: manifest).keys.map { "Tests/\($0)" }
 }
 
-/// Imports that the table forbids or that the manifest does not declare.
-func importFaults(
-    _ files: [ProjectFile], rules: [ModuleRule], targets: [String: [String]]
-) -> [Fault] {
-    var faults: [Fault] = []
-    let ownModules = Set(rules.map { moduleName($0.name) })
-    for file in files {
-        guard let target = file.target, let rule = rules.first(where: { $0.name == target }) else { continue }
-        let declared = Set((targets[target] ?? []).map(moduleName))
-        for found in importLines(in: file.code) {
-            let isOwn = ownModules.contains(found.module)
-            let allowed = isOwn ? rule.imports.map(moduleName) : rule.systemImports
-            if !allowed.contains(found.module) {
-                faults.append(
-                    Fault(
-                        path: file.path, line: found.line,
-                        message: "\(target) may not import \(found.module); it may import "
-                            + (rule.imports + rule.systemImports).joined(separator: ", ")))
-            } else if isOwn && !declared.contains(found.module) {
-                faults.append(
-                    Fault(
-                        path: file.path, line: found.line,
-                        message: "Package.swift does not declare that \(target) depends on \(found.module)"))
+/// The targets of Package.swift, which alone states the graph of imports.
+let packageTargets = declaredTargets(in: Repository.text("Package.swift"))
+
+/// The targets that may import a module of the toolchain, besides the suites of tests. Every target may
+/// import Synchronization.
+private let toolchainImporters: [String: [String]] = [
+    "Glibc": ["SystemIO", "LoadGenerator", "SimulationKit"],
+    "FoundationEssentials": ["DMQClient", "DMQProgram"],
+    // All of Foundation would bring ICU, which doubles a program and adds to its idle memory.
+    "Foundation": ["dmq-schema", "SimulationSeeds"],
+]
+
+/// Imports that the manifest does not declare, and forbidden imports of the toolchain's modules.
+func importFaults(_ files: [ProjectFile], targets: [String: [String]]) -> [Fault] {
+    let ownModules = Set(targets.keys.map(moduleName))
+    return files.flatMap { file -> [Fault] in
+        guard let target = file.target, let declared = targets[target]?.map(moduleName) else { return [] }
+        return importLines(in: file.code).compactMap { found in
+            if ownModules.contains(found.module) {
+                let message = "Package.swift does not declare that \(target) depends on \(found.module)"
+                return declared.contains(found.module)
+                    ? nil : Fault(path: file.path, line: found.line, message: message)
             }
+            let isAllowed =
+                found.module == "Synchronization" || target.hasSuffix("Tests")
+                || toolchainImporters[found.module]?.contains(target) == true
+            return isAllowed
+                ? nil
+                : Fault(
+                    path: file.path, line: found.line, message: "\(target) may not import \(found.module)")
         }
     }
-    return faults
 }
 
-/// Where table and manifest disagree, or the table breaks its own rule.
-func tableFaults(rules: [ModuleRule], targets: [String: [String]]) -> [Fault] {
-    func fault(_ message: String) -> Fault { Fault(path: "Package.swift", line: 0, message: message) }
-    var faults: [Fault] = []
-    let levels = Dictionary(rules.map { ($0.name, $0.level) }, uniquingKeysWith: { first, _ in first })
-    for rule in rules {
-        guard let dependencies = targets[rule.name] else {
-            faults.append(fault("the table of imports names \(rule.name), which is no target"))
-            continue
-        }
-        for name in dependencies where !rule.imports.contains(name) {
-            faults.append(fault("\(rule.name) depends on \(name), which the table of imports does not allow"))
-        }
-        for name in rule.imports {
-            guard let level = levels[name] else {
-                faults.append(fault("the table lets \(rule.name) import \(name), which it does not know"))
-                continue
-            }
-            if level >= rule.level {
-                faults.append(
-                    fault(
-                        "\(rule.name) (level \(rule.level)) may not import \(name) "
-                            + "(level \(level)): not lower"
-                    ))
-            }
+/// The layers of Sources that each layer may use, with all that those may use in turn.
+private let usedLayers: [String: [String]] = [
+    "CLibraries": [], "Support": ["CLibraries"], "Storage": ["Support", "Network"], "Network": ["Storage"],
+    "Cluster": ["Network"], "Features": ["Cluster"], "Services": ["Node"], "Node": ["Features", "Services"],
+    "Client": ["Network"], "Admin": ["Client", "Features"], "Programs": ["Admin", "Node"],
+]
+
+/// Dependencies against the order of the layers. The package manager itself refuses cycles of modules.
+func layerFaults(_ files: [ProjectFile], targets: [String: [String]]) -> [Fault] {
+    var layers: [String: String] = [:]
+    for file in files where file.path.hasPrefix("Sources/") {
+        if let target = file.target { layers[target] = String(file.path.split(separator: "/")[1]) }
+    }
+    return layers.sorted { $0.key < $1.key }.flatMap { target, layer in
+        var allowed: Set<String> = [layer]
+        for _ in usedLayers { allowed.formUnion(allowed.flatMap { usedLayers[$0] ?? [] }) }
+        return (targets[target] ?? []).filter { !allowed.contains(layers[$0] ?? layer) }.map {
+            Fault(path: "Package.swift", line: 0, message: "the layer of \(target) may not use that of \($0)")
         }
     }
-    for name in targets.keys.sorted() where levels[name] == nil {
-        faults.append(fault("the target \(name) has no row in the table of imports"))
-    }
-    return faults
 }
 
 /// Declared dependencies of libraries and programs that no file imports.
@@ -148,62 +142,52 @@ func unsharedSortFaults(_ files: [ProjectFile], targets: [String: [String]]) -> 
 private func moduleName(_ target: String) -> String { target.replacing("-", with: "_") }
 
 @Suite struct ImportTests {
-    private let targets = declaredTargets(in: Repository.text("Package.swift"))
-
-    @Test("every import is allowed by the table and declared in Package.swift")
+    @Test("every import is declared in Package.swift, or is an allowed module of the toolchain")
     func imports() {
         #expect(Repository.swiftFiles.count > 20)
-        expectNone(importFaults(Repository.swiftFiles, rules: moduleRules, targets: targets))
+        expectNone(importFaults(Repository.swiftFiles, targets: packageTargets))
     }
 
-    @Test("the table of imports and Package.swift name the same targets, and imports go strictly downward")
-    func table() {
-        expectNone(tableFaults(rules: moduleRules, targets: targets))
-    }
+    @Test("dependencies follow the order of the layers")
+    func layers() { expectNone(layerFaults(Repository.files, targets: packageTargets)) }
 
     @Test("no library or program depends on a module that it does not import")
     func unused() {
-        expectNone(unusedDependencyFaults(Repository.sources, targets: targets))
+        expectNone(unusedDependencyFaults(Repository.sources, targets: packageTargets))
     }
 
     @Test("files that sort import Base")
     func sorting() {
-        expectNone(unsharedSortFaults(Repository.sources, targets: targets))
+        expectNone(unsharedSortFaults(Repository.sources, targets: packageTargets))
         let files = ["", "import Base\n"].map {
             ProjectFile(path: "Sources/Node/A/A.swift", text: $0 + "a.sorted()")
         }
         #expect(unsharedSortFaults(files, targets: ["A": ["Base"]]).map(\.line) == [1])
     }
 
-    @Test("a forbidden, an undeclared and a foreign import are found")
-    func findsBadImports() {
-        let rules = [
-            ModuleRule("Low", level: 0, []),
-            ModuleRule("High", level: 1, ["Low"], system: ["Synchronization"]),
-        ]
-        func messages(_ text: String, _ target: String, declared: [String]) -> Int {
-            let file = ProjectFile(path: "Sources/Node/\(target)/A.swift", text: text)
-            return importFaults([file], rules: rules, targets: [target: declared]).count
-        }
-        #expect(messages("internal import Low", "High", declared: ["Low"]) == 0)
-        #expect(messages("@testable import Low", "High", declared: []) == 1)
-        #expect(messages("public import High", "Low", declared: []) == 1)
-        #expect(messages("  import Foundation", "High", declared: []) == 1)
-        #expect(messages("import struct Foundation.Date", "High", declared: []) == 1)
-        #expect(messages("import Synchronization", "High", declared: []) == 0)
-        #expect(messages("// import Foundation", "High", declared: []) == 0)
+    @Test(
+        "an undeclared and a forbidden import are found",
+        arguments: [
+            ("internal import Low", "High", 0), ("@testable import Low", "Other", 1),
+            ("public import High", "Low", 1), ("  import Foundation", "High", 1),
+            ("import struct Foundation.Date", "High", 1), ("import Synchronization", "High", 0),
+            ("// import Foundation", "High", 0), ("import Glibc", "SystemIO", 0), ("import Glibc", "Low", 1),
+        ])
+    func findsBadImports(text: String, target: String, count: Int) {
+        let file = ProjectFile(path: "Sources/Node/\(target)/A.swift", text: text)
+        let targets = ["Low": [], "High": ["Low"], "Other": [], "SystemIO": []]
+        #expect(importFaults([file], targets: targets).count == count)
     }
 
-    @Test("a table that disagrees with the manifest or points upward is found")
-    func findsBadTables() {
-        let rules = [
-            ModuleRule("A", level: 1, ["B"]), ModuleRule("B", level: 1, []), ModuleRule("C", level: 0, []),
-        ]
-        let faults = tableFaults(rules: rules, targets: ["A": ["B", "C"], "B": [], "D": []]).map(\.message)
-        #expect(faults.contains { $0.contains("A depends on C") })
-        #expect(faults.contains { $0.contains("not lower") })
-        #expect(faults.contains { $0.contains("names C, which is no target") })
-        #expect(faults.contains { $0.contains("target D has no row") })
+    @Test("a dependency against the order of the layers, and an unused one, are found")
+    func findsBadDependencies() {
+        func faults(_ layer: String) -> [String] {
+            let files = ["Admin/A", "\(layer)/B"].map { ProjectFile(path: "Sources/\($0)/A.swift", text: "") }
+            return layerFaults(files, targets: ["A": ["B"], "B": []]).map(\.message)
+        }
+        #expect(faults("Client") == [] && faults("Admin") == [] && faults("Support") == [])
+        #expect(faults("Node") == ["the layer of A may not use that of B"])
+        #expect(faults("Else").count == 1)
         let unused = unusedDependencyFaults(
             [ProjectFile(path: "Sources/Node/A/A.swift", text: "import C")], targets: ["A": ["B", "C"]])
         #expect(unused.map(\.message) == ["A depends on B and never imports it"])

@@ -2,12 +2,12 @@ import Testing
 
 /// Modules that see names of clients, and do not make Names visible in all their files. There, `==` would
 /// compare by Unicode equivalence.
-func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
-    rules.filter { rule in
-        !Set(rule.imports + [rule.name]).isDisjoint(with: ["RecordFormat", "Security"])
-            && files.contains { $0.target == rule.name }
-    }.compactMap { rule in
-        let path = "\(rule.name)/NamesImport.swift"
+func hiddenNamesFaults(_ files: [ProjectFile], targets: [String: [String]]) -> [Fault] {
+    targets.filter { name, dependencies in
+        !Set(dependencies + [name]).isDisjoint(with: ["RecordFormat", "Security"])
+            && files.contains { $0.target == name }
+    }.keys.sorted().compactMap { name in
+        let path = "\(name)/NamesImport.swift"
         let isThere = files.contains {
             $0.pathFromTarget == path && $0.code.contains("@_exported public import Names")
         }
@@ -38,13 +38,13 @@ private let otherKeys: [String: [String]] = [
         "BrokerCore/Quotas/QuotaRules.swift", "DMQClient/ClientProperties.swift",
     ],
     "listeners, hosts and paths from the node's settings": [
-        "Broker/", "BrokerCore/Configuration/", "BrokerCore/Disks/", "BrokerCore/Lane/DirectoryWatch.swift",
-        "BrokerCore/Lane/LossRegister.swift", "BrokerCore/Lane/LossWatch.swift",
-        "BrokerCore/Lane/StrayExpiry.swift", "BrokerCore/Controller/BrokerMembership.swift",
+        "Broker/", "BrokerCore/Configuration/", "BrokerCore/Disks/", "BrokerCore/Health/DirectoryWatch.swift",
+        "BrokerCore/Losses/LossRegister.swift", "BrokerCore/Losses/LossWatch.swift",
+        "BrokerCore/Losses/StrayExpiry.swift", "BrokerCore/Controller/BrokerMembership.swift",
         "BrokerCore/Waiting/BlockingWork.swift", "BrokerCore/Lane/LaneMaintenance.swift",
         "BrokerMetrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
         "Security/Sasl/JAASConfiguration.swift", "DMQProgram/Environment/ImageSecurity.swift",
-        "BrokerCore/Lane/DeletedTopicWatch.swift", "BrokerCore/Routing/NodeTLSWatch.swift",
+        "BrokerCore/Losses/DeletedTopicWatch.swift", "BrokerCore/Routing/NodeTLSWatch.swift",
         "DMQProgram/Directories/MountTable.swift", "Security/Kerberos/TicketStore.swift",
         "CommandSupport/JavaOptions.swift", "BrokerMirrors/SourceCredentials.swift",
     ],
@@ -90,9 +90,9 @@ func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
 @Suite struct NameRuleTests {
     @Test("all modules that see names of clients compare strings by their bytes")
     func visible() {
-        expectNone(hiddenNamesFaults(Repository.sources, rules: moduleRules))
+        expectNone(hiddenNamesFaults(Repository.sources, targets: packageTargets))
         let bare = ProjectFile(path: "Sources/Node/Broker/A.swift", text: "import Names")
-        #expect(hiddenNamesFaults([bare], rules: moduleRules).count == 1)
+        #expect(hiddenNamesFaults([bare], targets: packageTargets).count == 1)
     }
 
     @Test("no table has names of clients as plain strings for its keys")
