@@ -66,7 +66,7 @@ import Testing
         }
         #expect(throws: ObjectStoreError.self) { try repair([sources[0], sources[2]]) }
         try repair(sources)
-        let check = try SegmentCheck(partition.store, keys)
+        let check = try BucketSegmentCheck(partition.store, keys)
         #expect(check.sizes[keys.key(of: lost)] != lost.objectByteCount)
         #expect(check.fault(in: lost, readsRecords: false) == nil)
         try partition.expectBucket(0..<16)

@@ -11,7 +11,7 @@ import Testing
         let partition = try TieredPartition(segments: [20])
         try partition.run()
         let store = CountingStore(partition.store)
-        let check = try SegmentCheck(store, partition.keys)
+        let check = try BucketSegmentCheck(store, partition.keys)
         #expect(check.fault(in: partition.manifest[0], readsRecords: true) == nil)
         #expect(store.readCount.withLock { $0 } == 2)
     }

@@ -210,15 +210,14 @@ enum SnapshotFileError: Error, CustomStringConvertible {
 
 /// Reads the record batches of a file in sequence, reusing one buffer.
 struct BatchFile {
-    let file: any File
     let endPosition: Int64
-    private(set) var position: Int64 = 0
-    private var buffer = IOBuffer(byteCount: 64 << 10)
+    private(set) var position: Int64
+    private var window: BatchWindow<FileBatchSource>
 
     init(file: any File, from position: Int64 = 0, endPosition: Int64) {
-        self.file = file
         self.position = position
         self.endPosition = endPosition
+        window = BatchWindow(FileBatchSource(file), upTo: endPosition, buffer: IOBuffer(byteCount: 64 << 10))
     }
 
     /// As `next`, and checks the batch's checksum.
@@ -234,24 +233,9 @@ struct BatchFile {
     mutating func next() throws -> (IOBuffer, RecordBatchHeader)? {
         guard position < endPosition else { return nil }
         let left = Int(min(endPosition - position, Int64(MetadataBatch.maximumByteCount)))
-        let headerByteCount = RecordBatchHeader.byteCount
-        guard left >= headerByteCount,
-            try file.read(into: buffer, 0..<headerByteCount, at: position) == headerByteCount
-        else { throw MetadataBatchError.batch(.truncated(have: left, need: headerByteCount)) }
-        let header: RecordBatchHeader
-        do {
-            header = try RecordBatchHeader(parsing: buffer.bytes(0..<headerByteCount))
-        } catch {
-            throw MetadataBatchError.batch(error)
-        }
-        guard header.byteCount <= left else {
-            throw MetadataBatchError.batch(.truncated(have: left, need: header.byteCount))
-        }
-        if header.byteCount > buffer.byteCount { buffer = IOBuffer(byteCount: header.byteCount) }
-        guard try file.read(into: buffer, 0..<header.byteCount, at: position) == header.byteCount else {
-            throw MetadataBatchError.batch(.truncated(have: left, need: header.byteCount))
-        }
+        let header = try window.readBatch(at: position, available: left)
+            .mapError(MetadataBatchError.batch).get()
         position += Int64(header.byteCount)
-        return (buffer, header)
+        return (window.buffer, header)
     }
 }

@@ -85,31 +85,17 @@ struct CoordinatorReplay {
         _ file: any File, at position: Int64, end: Int64
     ) throws(CoordinatorReplayError) -> RecordBatchHeader {
         let place = nextOffset ?? .zero
-        try fill(RecordBatchHeader.byteCount, file, position, end)
-        let header: RecordBatchHeader
-        do {
-            header = try RecordBatchHeader(parsing: buffer.bytes(0..<RecordBatchHeader.byteCount))
-        } catch {
-            throw .batch(place, error)
-        }
-        if header.byteCount > buffer.byteCount && Int64(header.byteCount) <= end - position {
-            buffer = IOBuffer(byteCount: header.byteCount)
-        }
-        try fill(header.byteCount, file, position, end)
-        return header
-    }
-
-    private func fill(
-        _ count: Int, _ file: any File, _ position: Int64, _ end: Int64
-    ) throws(CoordinatorReplayError) {
-        guard Int64(count) <= end - position else { throw .truncated(nextOffset ?? .zero) }
-        let have: Int
-        do {
-            have = try file.read(into: buffer, 0..<count, at: position)
-        } catch {
+        var window = BatchWindow(FileBatchSource(file), upTo: end, buffer: buffer)
+        let found: Result<RecordBatchHeader, RecordBatchError>
+        do { found = try window.readBatch(at: position, available: Int(end - position)) } catch {
             throw .io(error)
         }
-        guard have == count else { throw .truncated(nextOffset ?? .zero) }
+        buffer = window.buffer
+        switch found {
+        case .success(let header): return header
+        case .failure(.truncated): throw .truncated(place)
+        case .failure(let error): throw .batch(place, error)
+        }
     }
 
     private mutating func replayBatch(

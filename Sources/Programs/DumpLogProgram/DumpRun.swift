@@ -126,7 +126,7 @@ struct DumpRun {
     private func verify(
         _ segment: SegmentFiles, _ progress: inout DumpProgress, _ counts: VerifiedCounts
     ) throws(DumpFailure) {
-        try SegmentCheck(segment, fileSystem, output, counts).run(&progress)
+        try SegmentFilesCheck(segment, fileSystem, output, counts).run(&progress)
         guard options.printsRecords, segment.asked.contains(.log) else { return }
         var silent = DumpProgress(isWanted: false, total: 0)
         try LogDump(options, fileSystem, output, reportsDamage: false).show(

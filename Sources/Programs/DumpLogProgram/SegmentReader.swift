@@ -1,3 +1,4 @@
+import LogStorage
 import RecordFormat
 import SystemIO
 
@@ -5,13 +6,19 @@ import SystemIO
 final class SegmentReader {
     private static let windowByteCount = 1 << 20
 
+    /// A local file or an object in a bucket.
+    private struct Source: BatchSource {
+        let fill: (BufferSlice, _ position: Int64) throws(IOError) -> Int
+
+        func read(_ byteCount: Int, at position: Int64, into buffer: IOBuffer) throws(IOError) -> Int {
+            try fill(BufferSlice(buffer, 0..<byteCount), position)
+        }
+    }
+
     let path: String
     /// Size of the file when it was opened; what is appended meanwhile is not looked at.
     let byteCount: Int64
-    private let read: (BufferSlice, _ position: Int64) throws(IOError) -> Int
-    private let window: IOBuffer
-    private var windowStart: Int64 = 0
-    private var windowEnd: Int64 = 0
+    private var window: BatchWindow<Source>
     /// For batches larger than the window; grows.
     private var large: IOBuffer?
 
@@ -25,74 +32,35 @@ final class SegmentReader {
     init(_ path: String, byteCount: Int64, read: @escaping (BufferSlice, Int64) throws(IOError) -> Int) {
         self.path = path
         self.byteCount = byteCount
-        self.read = read
-        window = IOBuffer(byteCount: Int(min(Int64(Self.windowByteCount), max(byteCount, 1))))
-    }
-
-    /// Bytes from `position` on, `count` of them unless the file ends before; at most a window.
-    func slice(at position: Int64, count: Int) throws(IOError) -> BufferSlice {
-        let wanted = Int64(min(count, window.byteCount))
-        let end = min(position + wanted, byteCount)
-        if position < windowStart || end > windowEnd { try fill(at: position) }
-        let start = Int(position - windowStart)
-        let available = Int(max(0, min(end, windowEnd) - position))
-        return BufferSlice(window, start..<start + available)
-    }
-
-    /// What is in memory from `position` on, `limit` bytes at most; read when nothing is. Empty at the end
-    /// of the file.
-    private func chunk(at position: Int64, limit: Int64) throws(IOError) -> BufferSlice {
-        if position < windowStart || position >= windowEnd { try fill(at: position) }
-        let start = Int(position - windowStart)
-        let count = Int(max(0, min(windowEnd - position, limit)))
-        return BufferSlice(window, start..<start + count)
-    }
-
-    private func fill(at position: Int64) throws(IOError) {
-        let count = Int(max(0, min(Int64(window.byteCount), byteCount - position)))
-        windowStart = position
-        windowEnd = position
-        windowEnd += Int64(try read(BufferSlice(window, 0..<count), position))
+        let buffer = IOBuffer(byteCount: Int(min(Int64(Self.windowByteCount), max(byteCount, 1))))
+        window = BatchWindow(Source(fill: read), upTo: byteCount, buffer: buffer)
     }
 
     /// The header at `position`, of which only the shape has been checked.
     func header(at position: Int64) throws(IOError) -> Result<RecordBatchHeader, RecordBatchError> {
-        let slice = try slice(at: position, count: RecordBatchHeader.byteCount)
-        do throws(RecordBatchError) {
-            return .success(try RecordBatchHeader(parsing: slice.bytes))
-        } catch {
-            return .failure(error)
-        }
+        try window.header(at: position)
     }
 
     /// The checksum of the batch at `position`, which may be larger than the window; nil when the file ends
     /// within it.
     func checksum(of header: RecordBatchHeader, at position: Int64) throws(IOError) -> UInt32? {
-        let end = position + Int64(header.byteCount)
-        guard end <= byteCount else { return nil }
-        var checksum: UInt32 = 0
-        var at = position + Int64(RecordBatchHeader.checksummedFrom)
-        while at < end {
-            let slice = try chunk(at: at, limit: end - at)
-            if slice.byteCount == 0 { return nil }
-            checksum = CRC32C.extended(checksum, with: slice.bytes)
-            at += Int64(slice.byteCount)
-        }
-        return checksum
+        guard position + Int64(header.byteCount) <= byteCount else { return nil }
+        let checksum = try window.checksum(of: header, at: position)
+        return checksum.isComplete ? checksum.value : nil
     }
 
     /// The whole batch at `position`; nil when the file ends within it. Valid until the next call. To be
     /// asked for only when the checksum has shown that the length is meant.
     func batch(_ header: RecordBatchHeader, at position: Int64) throws(IOError) -> BufferSlice? {
         guard position + Int64(header.byteCount) <= byteCount else { return nil }
-        if header.byteCount <= window.byteCount {
-            let slice = try slice(at: position, count: header.byteCount)
-            return slice.byteCount == header.byteCount ? slice : nil
+        if header.byteCount <= window.buffer.byteCount {
+            let range = try window.load(header.byteCount, at: position)
+            return range.count == header.byteCount ? BufferSlice(window.buffer, range) : nil
         }
         if large?.byteCount ?? 0 < header.byteCount { large = IOBuffer(byteCount: header.byteCount) }
         guard let large else { return nil }
         let batch = BufferSlice(large, 0..<header.byteCount)
-        return try read(batch, position) == header.byteCount ? batch : nil
+        return try window.source.fill(batch, position) == header.byteCount ? batch : nil
     }
 
     /// The position after the last byte that is not zero, at or after `position`; `position` when there is
@@ -101,18 +69,18 @@ final class SegmentReader {
         var result = position
         var at = position
         while at < byteCount {
-            let slice = try chunk(at: at, limit: byteCount - at)
-            if slice.byteCount == 0 { break }
-            if let last = Self.lastNonZero(slice.bytes) { result = at + Int64(last) + 1 }
-            at += Int64(slice.byteCount)
+            let range = try window.piece(from: at, to: byteCount)
+            if range.isEmpty { break }
+            if let last = Self.lastNonZero(window.buffer.bytes(range)) { result = at + Int64(last) + 1 }
+            at += Int64(range.count)
         }
         return result
     }
 
     /// Whether the bytes from `position` on are zero as far as a header reaches.
     func isZeroHeader(at position: Int64) throws(IOError) -> Bool {
-        let slice = try slice(at: position, count: RecordBatchHeader.byteCount)
-        return Self.lastNonZero(slice.bytes) == nil
+        _ = try window.header(at: position)
+        return window.isZeroHeader(at: position)
     }
 
     private static func lastNonZero(_ bytes: RawSpan) -> Int? {
@@ -135,10 +103,10 @@ final class SegmentReader {
         let magicPosition = Int64(RecordBatchHeader.magicPosition)
         var at = range.lowerBound
         while at < range.upperBound {
-            let slice = try chunk(at: at + magicPosition, limit: range.upperBound - at)
-            if slice.byteCount == 0 { return nil }
-            if let found = Self.firstMagic(slice.bytes) { return at + Int64(found) }
-            at += Int64(slice.byteCount)
+            let piece = try window.piece(from: at + magicPosition, to: range.upperBound + magicPosition)
+            if piece.isEmpty { return nil }
+            if let found = Self.firstMagic(window.buffer.bytes(piece)) { return at + Int64(found) }
+            at += Int64(piece.count)
         }
         return nil
     }

@@ -71,7 +71,8 @@ struct SegmentRepair {
             try storage.writer.repair(segment, from: sources, keys, chunkByteCount: chunkByteCount) { count in
                 storage.paceUpload(count, clock) { isActive.withLock { $0 } }
             }
-            return try SegmentCheck(storage.store, keys, of: [segment]).fault(in: segment, readsRecords: true)
+            return try BucketSegmentCheck(storage.store, keys, of: [segment]).fault(
+                in: segment, readsRecords: true)
                 == nil
         } then: { result in
             let fields = [LogField("partition", partition), LogField("offset", segment.startOffset)]

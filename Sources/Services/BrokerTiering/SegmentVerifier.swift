@@ -80,7 +80,7 @@ final class SegmentVerifier {
 
     /// A read of the segment has failed. It is checked with the next tick.
     func suspect(_ segment: RemoteSegment) {
-        if !isDamaged(segment), suspects.count < SegmentCheck.fewCount { suspects.insert(segment) }
+        if !isDamaged(segment), suspects.count < BucketSegmentCheck.fewCount { suspects.insert(segment) }
     }
 
     func scrub(then: @escaping () -> Void) {
@@ -140,7 +140,7 @@ final class SegmentVerifier {
         let end = manifest.evictableEnd(
             from: start, tailByteCount: log.tiering.tail(core.coldReads.access).byteCount, limits,
             now: Timestamp(core.lane.timeSource.wallClockMilliseconds()))
-        let next = manifest[manifest.index(containing: start)...].prefix(SegmentCheck.fewCount)
+        let next = manifest[manifest.index(containing: start)...].prefix(BucketSegmentCheck.fewCount)
         return Array(next.prefix { $0.endOffset <= end })
     }
 
@@ -189,7 +189,7 @@ final class SegmentVerifier {
         _ isActive: Locked<Bool>,
         readsRecords: (RemoteSegment) -> Bool
     ) throws(ObjectStoreError) -> Faults {
-        let check = try SegmentCheck(store, keys, of: segments)
+        let check = try BucketSegmentCheck(store, keys, of: segments)
         var faults: Faults = [:]
         for segment in segments {
             guard isActive.withLock({ $0 }) else { throw ObjectStoreError(.cancelled, "the replica is gone") }
@@ -197,7 +197,8 @@ final class SegmentVerifier {
             // A second look tells a damaged object from an outage or a garbled answer.
             faults[segment] =
                 fault.kind == .notFound
-                ? fault : try SegmentCheck(store, keys, of: [segment]).fault(in: segment, readsRecords: true)
+                ? fault
+                : try BucketSegmentCheck(store, keys, of: [segment]).fault(in: segment, readsRecords: true)
         }
         return faults
     }

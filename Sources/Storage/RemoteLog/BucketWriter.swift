@@ -109,7 +109,7 @@ public struct BucketWriter: Sendable {
                 return stored.generation == manifest.generation && !manifest.continues(stored)
             }
         }
-        return try SegmentCheck(store, keys).isAhead(of: manifest)
+        return try BucketSegmentCheck(store, keys).isAhead(of: manifest)
     }
 
     // MARK: Descriptions
@@ -252,7 +252,7 @@ public struct BucketWriter: Sendable {
         for object in try store.segments(keys, below: sweep.endOffset)
         where sweep.isGarbage(object) && !newest.lists(object) {
             let committed = manifest.segments(overlapping: object.startOffset..<object.endOffset)
-            let check = try SegmentCheck(store, keys, of: committed)
+            let check = try BucketSegmentCheck(store, keys, of: committed)
             if committed.allSatisfy({ check.fault(in: $0, readsRecords: true) == nil }) {
                 try store.delete(keys.key(of: object))
             }

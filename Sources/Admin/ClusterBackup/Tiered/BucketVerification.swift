@@ -76,7 +76,7 @@ public struct BucketVerification {
         _ place: TopicPartition, _ keys: PartitionKeys, _ manifest: RemoteManifest,
         _ progress: inout CopyProgress
     ) throws {
-        let check = try SegmentCheck(bucket.store, keys)
+        let check = try BucketSegmentCheck(bucket.store, keys)
         let faults = Locked<[RemoteSegment: ObjectStoreError]>([:])
         var present: [RemoteSegment] = []
         for segment in manifest {

@@ -18,7 +18,7 @@ struct RestoreSource {
     /// Nil if the partition has uploaded nothing.
     init?(_ topic: String, _ keys: PartitionKeys, _ bucket: TieredBucket) throws {
         guard let listed = try bucket.manifest(of: keys) else { return nil }
-        let check = try SegmentCheck(bucket.store, keys)
+        let check = try BucketSegmentCheck(bucket.store, keys)
         // A running owner may have uploaded and deleted segments meanwhile.
         manifest = try bucket.manifest(of: keys) ?? listed
         self.keys = keys

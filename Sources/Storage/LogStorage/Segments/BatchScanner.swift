@@ -1,25 +1,24 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Iterates over the batch headers of a segment file. Reads the file one buffer (the "window") at a time. The
-/// records of a batch that is larger than the buffer are skipped without being read.
+/// Iterates over the batch headers of a segment file. The records of a batch that is larger than the buffer
+/// are skipped without being read.
 ///
 /// Use a scanner only on the lane (thread) that owns the log, because the buffer belongs to that thread.
 /// Scanning allocates no memory.
 struct BatchScanner {
-    private let file: any File
-    private let buffer: IOBuffer
+    private var window: BatchWindow<LaneSource>
     /// The file position of the next batch header.
     private(set) var position: Int64
     /// The file position at which the scan stops (exclusive).
     let endPosition: Int64
-    private var windowStart: Int64 = 0
-    private var windowByteCount = 0
     /// The size of the batch that ends at `position`.
     private var lastBatchByteCount = 0
-    private let startPosition: Int64
     /// Set if the scan throws `notInMemory` instead of waiting for the disk.
-    var cacheCheck: (segment: LogSegment, access: DiskAccess)?
+    var cacheCheck: (segment: LogSegment, access: DiskAccess)? {
+        get { window.source.cacheCheck }
+        set { window.source.cacheCheck = newValue }
+    }
 
     /// Beyond this position, only headers are read.
     var windowLimit = Int64.max
@@ -27,28 +26,25 @@ struct BatchScanner {
     var verifiedEnd: Int64 = 0
     /// The damaged parts of the file, which the scan leaves out.
     private let faults: [SegmentFault]
-    /// The position of the next of them, or else `endPosition`.
-    private var intactEnd: Int64
+    private var intactEnd: Int64 { window.source.intactEnd }
 
     init(
         file: any File, from position: Int64, to endPosition: Int64, buffer: IOBuffer,
         skipping faults: [SegmentFault] = []
     ) {
-        self.file = file
+        let source = LaneSource(file: file, startPosition: position, intactEnd: endPosition)
+        window = BatchWindow(source, upTo: endPosition, buffer: buffer)
         self.position = position
-        startPosition = position
         self.endPosition = endPosition
-        self.buffer = buffer
         self.faults = faults
-        intactEnd = endPosition
         if !faults.isEmpty { skipFaults() }
     }
 
     private mutating func skipFaults() {
-        intactEnd = endPosition
+        window.source.intactEnd = endPosition
         for fault in faults where fault.positions.upperBound > position {
             guard fault.positions.contains(position) else {
-                intactEnd = min(fault.positions.lowerBound, endPosition)
+                window.source.intactEnd = min(fault.positions.lowerBound, endPosition)
                 return
             }
             position = max(position, min(fault.positions.upperBound, endPosition))
@@ -63,10 +59,8 @@ struct BatchScanner {
         guard position < endPosition else { return nil }
         let header = try header()
         guard position + Int64(header.byteCount) <= endPosition else {
-            throw .corrupt(
-                path: file.path, position: position,
-                reason:
-                    "a batch of \(header.byteCount) bytes, of which only \(endPosition - position) are there")
+            let left = endPosition - position
+            throw corrupt("a batch of \(header.byteCount) bytes, of which only \(left) are there")
         }
         if verifying, position + Int64(header.byteCount) > verifiedEnd { try verify(header) }
         position += Int64(header.byteCount)
@@ -76,47 +70,41 @@ struct BatchScanner {
     }
 
     private mutating func verify(_ header: RecordBatchHeader) throws(LogError) {
-        var checksum: UInt32 = 0
-        var next = position + Int64(RecordBatchHeader.checksummedFrom)
-        let end = position + Int64(header.byteCount)
-        while next < end {
-            if next >= windowStart + Int64(windowByteCount) {
-                try fillWindow(at: next, wanted: max(end, windowLimit) - next)
-                if windowByteCount == 0 { break }
-            }
-            let range = Int(next - windowStart)..<Int(min(end - windowStart, Int64(windowByteCount)))
-            checksum = CRC32C.extended(checksum, with: buffer.bytes(range))
-            next += Int64(range.count)
-        }
-        guard checksum == header.crc, next == end else {
-            throw .corrupt(path: file.path, position: position, reason: header.mismatch(with: checksum))
+        window.readEnd = min(max(position + Int64(header.byteCount), windowLimit), intactEnd)
+        let checksum = try window.checksum(of: header, at: position)
+        guard checksum.value == header.crc, checksum.isComplete else {
+            throw corrupt(header.mismatch(with: checksum.value))
         }
     }
 
     private mutating func header() throws(LogError) -> RecordBatchHeader {
-        let needed = Int64(RecordBatchHeader.byteCount)
-        if position < windowStart || position + needed > windowStart + Int64(windowByteCount) {
-            // A batch larger than the window is probably followed by another large one: read only its header.
-            let isSmall = lastBatchByteCount < buffer.byteCount
-            let skipsRecords = verifiedEnd - position > Int64(ScanContext.bufferByteCount)
-            let wanted = skipsRecords ? Int64(ScanContext.bufferByteCount) : windowLimit - position
-            try fillWindow(at: position, wanted: isSmall ? max(wanted, needed) : needed)
-        }
-        let start = Int(position - windowStart)
-        guard start + Int(needed) <= windowByteCount else {
-            throw .corrupt(
-                path: file.path, position: position,
-                reason: "\(windowByteCount - start) bytes are left, a batch header has \(needed)")
-        }
-        do {
-            return try RecordBatchHeader(parsing: buffer.bytes(start..<windowByteCount))
-        } catch {
-            throw .corrupt(path: file.path, position: position, reason: "\(error)")
+        let (needed, ahead) = (Int64(RecordBatchHeader.byteCount), Int64(ScanContext.bufferByteCount))
+        // A batch larger than the window is probably followed by another large one: read only its header.
+        let isSmall = lastBatchByteCount < window.buffer.byteCount
+        let wanted = verifiedEnd - position > ahead ? ahead : windowLimit - position
+        window.readEnd = min(position + (isSmall ? max(wanted, needed) : needed), intactEnd)
+        switch try window.header(at: position) {
+        case .success(let header): return header
+        case .failure(let error):
+            let left = window.loadedRange(from: position)?.count ?? 0
+            throw corrupt(left < needed ? "\(left) bytes are left, a batch header has \(needed)" : "\(error)")
         }
     }
 
-    private mutating func fillWindow(at position: Int64, wanted: Int64) throws(LogError) {
-        let byteCount = Int(min(wanted, Int64(buffer.byteCount), max(intactEnd - position, 0)))
+    private func corrupt(_ reason: String) -> LogError {
+        .corrupt(path: window.source.file.path, position: position, reason: reason)
+    }
+}
+
+/// The file of a `BatchScanner`, whose reads may be restricted to the page cache.
+private struct LaneSource: BatchSource {
+    let file: any File
+    let startPosition: Int64
+    /// The position of the next damaged part, or else the end of the scan.
+    var intactEnd: Int64
+    var cacheCheck: (segment: LogSegment, access: DiskAccess)?
+
+    func read(_ byteCount: Int, at position: Int64, into buffer: IOBuffer) throws(LogError) -> Int {
         if let (segment, access) = cacheCheck {
             // The scan begins again after each load, so a long one doubles its loads.
             let ahead = max(position - startPosition, Int64(ReadBudget.smallestLoadByteCount))
@@ -126,10 +114,9 @@ struct BatchScanner {
                 access)
         }
         do {
-            windowByteCount = try file.read(into: buffer, 0..<byteCount, at: position)
+            return try file.read(into: buffer, 0..<byteCount, at: position)
         } catch {
             throw LogError(reading: error)
         }
-        windowStart = position
     }
 }

@@ -3,7 +3,7 @@ internal import RecordFormat
 internal import SystemIO
 
 /// Compares the segments of a partition in the bucket with its manifest. Every call waits for the store.
-public struct SegmentCheck: Sendable {
+public struct BucketSegmentCheck: Sendable {
     private let store: any ObjectStore
     private let keys: PartitionKeys
     /// The size of each listed object, by its key.

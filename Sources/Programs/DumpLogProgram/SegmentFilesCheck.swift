@@ -3,7 +3,7 @@ import RecordFormat
 import SystemIO
 
 /// Checks a segment: its batches, and its indexes against them.
-struct SegmentCheck {
+struct SegmentFilesCheck {
     private let segment: SegmentFiles
     private let fileSystem: any FileSystem
     private let output: DumpOutput
