@@ -77,7 +77,7 @@ struct TextOfUsersTests {
     func json() {
         func error(_ text: String) -> String {
             do throws(JSONError) {
-                _ = try JSONValue.parse(Array(text.utf8))
+                _ = try OrderedJSON.parseDocument(Array(text.utf8))
                 return "accepted"
             } catch {
                 return "\(error)"

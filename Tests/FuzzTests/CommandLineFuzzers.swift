@@ -51,30 +51,24 @@ let commandLineFuzzers: [Fuzzer] = [
             ]
         },
         run: { input in
-            guard let value = JSONValue(parsing: input) else { return }
-            var json = JSONText()
-            write(value, &json)
+            guard let value = OrderedJSON(parsing: input) else { return }
             // What was read can be written, and is then the same.
-            if JSONValue(parsing: json.bytes) != value { throw FuzzFailure("\(value) became \(json.text)") }
+            let (text, again) = (value.printed, OrderedJSON(parsing: Array(value.printed.utf8)))
+            guard let again, isSame(again, value), OrderedJSON.isWellFormed(Array(text.utf8), maximumDepth: 8)
+            else { throw FuzzFailure("\(value) became \(text)") }
         }),
 ]
 
-private func write(_ value: JSONValue, _ json: inout JSONText) {
-    switch value {
-    case .null: json.value(String?.none)
-    case .bool(let isTrue): json.value(isTrue)
-    case .integer(let number): json.value(number)
-    case .number(let number): json.value(number)
-    case .text(let text): json.value(text)
-    case .array(let values): json.array { json in for value in values { write(value, &json) } }
-    case .object(let fields):
-        json.object { json in
-            for (key, value) in fields {
-                var part = JSONText()
-                write(value, &part)
-                json.field(key, rawJSON: part.text)
-            }
-        }
+private func isSame(_ left: OrderedJSON, _ right: OrderedJSON) -> Bool {
+    switch (left, right) {
+    case (.null, .null): true
+    case (.bool(let left), .bool(let right)): left == right
+    case (.number(let left), .number(let right)), (.text(let left), .text(let right)):
+        left.utf8.elementsEqual(right.utf8)
+    case (.array(let left), .array(let right)): left.elementsEqual(right, by: isSame)
+    case (.object(let left), .object(let right)):
+        left.elementsEqual(right) { $0.key.utf8.elementsEqual($1.key.utf8) && isSame($0.value, $1.value) }
+    default: false
     }
 }
 

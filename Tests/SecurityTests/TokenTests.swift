@@ -151,7 +151,7 @@ struct TokenTests {
             _ = try verifier.identity(of: Self.token(), now: Self.issued)
             Issue.record("the token is accepted")
         } catch {
-            let json = try JSONValue.parse(Array(error.json.utf8))
+            let json = try OrderedJSON.parseDocument(Array(error.json.utf8))
             #expect(json["status"]?.text == "insufficient_scope" && json["scope"]?.text == "read admin")
         }
     }
@@ -173,7 +173,7 @@ struct TokenTests {
     @Test("a point that is not on the curve is no key")
     func points() throws {
         let entry = try #require(
-            try JSONValue.parse(Array(TokenSamples.keySet.utf8))["keys"]?.array?.first {
+            try OrderedJSON.parseDocument(Array(TokenSamples.keySet.utf8))["keys"]?.array?.first {
                 $0["kid"]?.text == "e256"
             })
         let x = try #require(entry["x"]?.text.flatMap { Base64.bytes(urlText: $0) })
@@ -218,7 +218,7 @@ struct TokenTests {
             _ = try late.respond(to: first)
             Issue.record("an expired token is accepted")
         } catch {
-            let json = error.message.flatMap { JSONValue(parsing: Array($0.utf8)) }
+            let json = error.message.flatMap { OrderedJSON(parsing: Array($0.utf8)) }
             #expect(json?["status"]?.text == "invalid_token")
             #expect(json?["error_description"]?.text == "the token has expired")
             #expect(error.challenge == Array((error.message ?? "").utf8))

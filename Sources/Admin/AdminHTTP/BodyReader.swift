@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// Reads the fields of a JSON object in the body of a request.
 struct BodyReader {
-    private let fields: NameDictionary<JSONValue>
+    private let fields: OrderedFields
     /// What error messages call it.
     private let place: String
 
@@ -13,11 +13,11 @@ struct BodyReader {
         try self.init(Self.parse(body), at: "the body", fields: fields)
     }
 
-    init(_ value: JSONValue, at place: String, fields known: [String]) throws(RequestRefusal) {
+    init(_ value: OrderedJSON, at place: String, fields known: [String]) throws(RequestRefusal) {
         guard case .object(let fields) = value else {
             throw .badRequest("\(place) is not an object.", hint: Self.reference)
         }
-        for name in fields.keys.sorted() where !known.contains(name) {
+        for name in fields.map(\.key).sorted() where !known.contains(name) {
             let near = nearestSpelling(to: name, among: known)
             throw .badRequest(
                 "\(place) cannot have a field \"\(name)\".",
@@ -33,9 +33,9 @@ struct BodyReader {
     /// The longest string in Kafka's protocol.
     private static let nameByteCount = Int(Int16.max)
 
-    static func parse(_ body: [UInt8]) throws(RequestRefusal) -> JSONValue {
+    static func parse(_ body: [UInt8]) throws(RequestRefusal) -> OrderedJSON {
         do throws(JSONError) {
-            return try JSONValue.parse(body, maximumDepth: maximumDepth)
+            return try OrderedJSON.parseDocument(body, maximumDepth: maximumDepth)
         } catch {
             if error.exceededDepth != nil {
                 throw .badRequest("The body has \(error).", hint: "Send a deeper document as a string.")
@@ -45,7 +45,7 @@ struct BodyReader {
     }
 
     /// Nil where it is missing.
-    func valueIfGiven(_ name: String) -> JSONValue? { fields[name] }
+    func valueIfGiven(_ name: String) -> OrderedJSON? { fields[name] }
 
     func wrong(_ name: String, _ words: String) -> RequestRefusal {
         .badRequest("\(name) of \(place) \(words).", hint: Self.reference)
@@ -59,7 +59,7 @@ struct BodyReader {
 
     /// Nil where it is missing or null.
     func textIfGiven(_ name: String) throws(RequestRefusal) -> String? {
-        guard let value = fields[name], value != .null else { return nil }
+        guard let value = fields[name], !value.isNull else { return nil }
         guard case .text(let text) = value else { throw wrong(name, "is not a string") }
         return text
     }
@@ -71,10 +71,10 @@ struct BodyReader {
     func integerIfGiven(
         _ name: String, _ range: ClosedRange<Int64>, _ measure: Measure = .items, now: Int64 = 0
     ) throws(RequestRefusal) -> Int64? {
-        guard let value = fields[name], value != .null else { return nil }
+        guard let value = fields[name], !value.isNull else { return nil }
         var number: Int64?
         switch (value, measure) {
-        case (.integer(let given), _): number = given
+        case (.number, _): number = value.integer
         case (.text, .items): break
         case (.text(let text), _):
             do throws(QuantityError) {
@@ -125,18 +125,28 @@ struct BodyReader {
 
     /// Settings of a topic with their values, which may be numbers and booleans, and strings with units.
     func settings(_ name: String) throws(RequestRefusal) -> [(name: String, value: String)] {
-        guard let value = fields[name], value != .null else { return [] }
+        guard let value = fields[name], !value.isNull else { return [] }
         guard case .object(let settings) = value else { throw wrong(name, "is not an object") }
+        return try Self.settings(settings.sorted { $0.key < $1.key }, of: "\(name) of \(place)")
+    }
+
+    /// - Parameter subject: what error messages call the object that has these fields.
+    static func settings(_ fields: [(key: String, value: OrderedJSON)], of subject: String)
+        throws(RequestRefusal) -> [(name: String, value: String)]
+    {
         var result: [(name: String, value: String)] = []
-        for (key, value) in settings.sorted(by: { $0.key < $1.key }) {
+        for (key, value) in fields {
             switch value {
             case .text(let text):
                 // What is not valid is refused by the controller, with its reason.
                 let setting = SettingTable.descriptor(key, .topic)
                 result.append((key, (try? setting?.text(fromCommandLine: text)) ?? text))
-            case .integer(let number): result.append((key, String(number)))
             case .bool(let isOn): result.append((key, isOn ? "true" : "false"))
-            default: throw wrong(name, "has no plain value for \(key)")
+            default:
+                guard let number = value.integer else {
+                    throw .badRequest("\(subject) has no plain value for \(key).", hint: reference)
+                }
+                result.append((key, String(number)))
             }
         }
         return result

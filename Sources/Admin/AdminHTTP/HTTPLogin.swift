@@ -103,7 +103,7 @@ extension NodeConnection {
 
     /// The words in the server's answer, which is JSON (RFC 7628).
     private static func reason(_ message: String?) -> String {
-        let json = message.flatMap { JSONValue(parsing: Array($0.utf8)) }
+        let json = message.flatMap { OrderedJSON(parsing: Array($0.utf8)) }
         return json?["error_description"]?.text ?? "it cannot be read"
     }
 

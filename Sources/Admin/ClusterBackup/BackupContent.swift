@@ -225,7 +225,7 @@ extension BackupContent {
     }
 
     /// Nil if a field is missing or has an impossible value.
-    init?(_ json: JSONValue) {
+    init?(_ json: OrderedJSON) {
         guard let clusterID = json["cluster"]?.text,
             let selection = Self.all(json["selection"], { $0.text }),
             let topics = Self.all(json["topics"], Self.topic),
@@ -247,18 +247,18 @@ extension BackupContent {
     }
 
     /// Nil unless all elements can be read.
-    private static func all<Value>(_ json: JSONValue?, _ read: (JSONValue) -> Value?) -> [Value]? {
+    private static func all<Value>(_ json: OrderedJSON?, _ read: (OrderedJSON) -> Value?) -> [Value]? {
         guard let array = json?.array else { return nil }
         let values = array.compactMap(read)
         return values.count == array.count ? values : nil
     }
 
-    private static func setting(_ json: JSONValue) -> ChangedSetting? {
+    private static func setting(_ json: OrderedJSON) -> ChangedSetting? {
         guard let name = json["name"]?.text, let value = json["value"]?.text else { return nil }
         return ChangedSetting(name: name, value: value)
     }
 
-    private static func topic(_ json: JSONValue) -> Topic? {
+    private static func topic(_ json: OrderedJSON) -> Topic? {
         guard let name = json["name"]?.text, isSafe(name), let id = json["id"]?.text.flatMap({ TopicID($0) }),
             let settings = all(json["settings"], setting),
             let partitions = all(json["partitions"], partition),
@@ -276,7 +276,7 @@ extension BackupContent {
         !name.isEmpty && name != "." && name != ".." && !name.contains("/")
     }
 
-    private static func partition(_ json: JSONValue) -> Partition? {
+    private static func partition(_ json: OrderedJSON) -> Partition? {
         guard let number = json["partition"]?.integer.flatMap({ Int32(exactly: $0) }),
             let byteCount = json["bytes"]?.integer, byteCount >= 0,
             let recordCount = json["records"]?.integer, recordCount >= 0
@@ -295,19 +295,19 @@ extension BackupContent {
         return (0...(last ?? byteCount)).contains(partition.firstPosition) ? partition : nil
     }
 
-    private static func deletion(_ json: JSONValue) -> Deletion? {
+    private static func deletion(_ json: OrderedJSON) -> Deletion? {
         guard let time = json["time"]?.integer, let start = json["start"]?.integer else { return nil }
         return Deletion(time: time, start: Offset(start))
     }
 
-    private static func group(_ json: JSONValue) -> GroupSettingsCopy? {
+    private static func group(_ json: OrderedJSON) -> GroupSettingsCopy? {
         guard let group = json["group"]?.text, let settings = all(json["settings"], setting) else {
             return nil
         }
         return GroupSettingsCopy(group: group, settings: settings)
     }
 
-    private static func commit(_ json: JSONValue, isShared: Bool) -> Commit? {
+    private static func commit(_ json: OrderedJSON, isShared: Bool) -> Commit? {
         guard let group = json["group"]?.text, let topic = json["topic"]?.text,
             let number = json["partition"]?.integer.flatMap({ Int32(exactly: $0) }),
             let offset = json["offset"]?.integer, offset >= 0, let metadata = json["metadata"]?.text
@@ -317,7 +317,7 @@ extension BackupContent {
             metadata: metadata, isShared: isShared)
     }
 
-    private static func quota(_ json: JSONValue) -> Quota? {
+    private static func quota(_ json: OrderedJSON) -> Quota? {
         guard case .object(let fields)? = json["values"], let parts = json["entity"]?.array else {
             return nil
         }
@@ -330,16 +330,13 @@ extension BackupContent {
         }
         var values: [String: Double] = [:]
         for (name, value) in fields {
-            switch value {
-            case .integer(let number): values[name] = Double(number)
-            case .number(let number): values[name] = number
-            default: return nil
-            }
+            guard let number = value.double else { return nil }
+            values[name] = number
         }
         return Quota(entity: entity, values: values)
     }
 
-    private static func entry(_ json: JSONValue) -> AccessControlEntry? {
+    private static func entry(_ json: OrderedJSON) -> AccessControlEntry? {
         func code(_ name: String) -> Int8? { json[name]?.integer.flatMap { Int8(exactly: $0) } }
         guard let principal = json["principal"]?.text, let host = json["host"]?.text,
             let resource = json["resource"]?.text, let type = code("resourceType"),

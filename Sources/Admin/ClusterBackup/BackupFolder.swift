@@ -140,7 +140,7 @@ final class BackupFolder {
         }
         let contentPath = "\(path)/\(name)"
         let lines = bytes.split(separator: UInt8(ascii: "\n"), maxSplits: 1, omittingEmptySubsequences: false)
-        guard lines.count == 2, let head = JSONValue(parsing: Array(lines[0])),
+        guard lines.count == 2, let head = OrderedJSON(parsing: Array(lines[0])),
             let version = head["version"]?.integer, let checksum = head["crc32c"]?.integer
         else { throw BackupDamage("\(contentPath) is damaged, or not of a backup") }
         guard version <= BackupContent.newestVersion else {
@@ -149,7 +149,7 @@ final class BackupFolder {
                     + "\(BackupContent.newestVersion); use a newer one")
         }
         let body = Array(lines[1])
-        guard Int64(CRC32C.checksum(body.span.bytes)) == checksum, let json = JSONValue(parsing: body),
+        guard Int64(CRC32C.checksum(body.span.bytes)) == checksum, let json = OrderedJSON(parsing: body),
             let content = BackupContent(json)
         else { throw BackupDamage("\(contentPath) is damaged: its checksum or its fields are wrong") }
         return (content, json["revision"]?.integer)
@@ -216,7 +216,7 @@ final class BackupFolder {
         guard let bytes = try files.read(name, maximumByteCount: Self.maximumRestoreFileByteCount) else {
             return nil
         }
-        guard let id = JSONValue(parsing: bytes)?["producerID"]?.integer, id >= 0 else {
+        guard let id = OrderedJSON(parsing: bytes)?["producerID"]?.integer, id >= 0 else {
             throw CommandFailure("\(path)/\(name) is damaged; delete it")
         }
         return ProducerID(id)

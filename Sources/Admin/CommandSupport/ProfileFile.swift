@@ -209,7 +209,7 @@ package struct ProfileFile {
                 "dmq has no such client property" + (near.map { "; did you mean \($0)?" } ?? ""))
         }
         if value.utf8.first != UInt8(ascii: "\"") { return (name, value) }
-        guard let quoted = JSONValue(parsing: Array(value.utf8))?.text else {
+        guard let quoted = OrderedJSON(parsing: Array(value.utf8))?.text else {
             throw CommandFailure("the value of \(name) begins with a quote, but is no JSON string")
         }
         return (name, quoted)

@@ -7,7 +7,7 @@ public struct RecordReader {
     private let bytes: [UInt8]
     private let items: [OrderedJSON]
     /// The text once more, with documents as they were written. Most records have none.
-    private var verbatim: JSONValue?
+    private var verbatim: OrderedJSON?
     /// The indexes of a page's records in the order of their logs. A search may return the newest first.
     private var order: [Int]?
     private let isList: Bool
@@ -66,9 +66,9 @@ public struct RecordReader {
         }
     }
 
-    private static func parseVerbatim(_ bytes: [UInt8]) throws(RecordFault) -> JSONValue {
+    private static func parseVerbatim(_ bytes: [UInt8]) throws(RecordFault) -> OrderedJSON {
         do throws(JSONError) {
-            return try JSONValue.parse(bytes, maximumDepth: documentDepth, verbatim: documentPaths)
+            return try OrderedJSON.parseDocument(bytes, maximumDepth: documentDepth, verbatim: documentPaths)
         } catch {
             throw RecordFault("a document cannot be read: \(error); write it as a string")
         }

@@ -1,32 +1,20 @@
 internal import Base
 internal import Names
 
-/// A form of JSON in memory that `JSONParser` can build.
-protocol JSONTree {
-    associatedtype Fields
-
-    static var null: Self { get }
-    static func bool(_ value: Bool) -> Self
-    static func text(_ value: String) -> Self
-    static func array(_ values: [Self]) -> Self
-    static func object(_ fields: Fields) -> Self
-    /// Nil if the tree cannot hold the number.
-    init?(digits: String, isWhole: Bool)
-
-    static var noFields: Fields { get }
-    /// Returns false if the key is there already.
-    static func add(_ value: Self, named key: String, to fields: inout Fields) -> Bool
-}
-
 /// Reads JSON (RFC 8259) from UTF-8.
-struct JSONParser<Tree: JSONTree> {
+struct JSONParser {
     let bytes: [UInt8]
     var position = 0
     /// Comments in the style of Java count as white space.
     var allowsComments = false
     /// Takes the later value of a repeated key, which is an error otherwise.
-    var replace: ((Tree, String, inout Tree.Fields) -> Void)?
+    var allowsRepeatedKeys = false
     var allowsTrailingText = false
+    /// Refuses numbers beyond the range of `Double`.
+    var needsFiniteNumbers = false
+    /// Checks the grammar only, and returns placeholders. Repeated keys, unpaired surrogates and strings that
+    /// are not UTF-8 then pass.
+    var skipsValues = false
     /// A key that an object has twice.
     private var repeatedKey: String?
     private let maximumDepth: Int
@@ -35,6 +23,9 @@ struct JSONParser<Tree: JSONTree> {
     /// The keys that lead to the current value.
     private var path: [String] = []
 
+    /// A whole number with up to this many digits is within the range of `Double`.
+    private static let finiteDigitCount = 308
+
     init(bytes: [UInt8], maximumDepth: Int, verbatim: [[String]] = []) {
         self.bytes = bytes
         self.maximumDepth = maximumDepth
@@ -42,7 +33,7 @@ struct JSONParser<Tree: JSONTree> {
     }
 
     /// Reads one value and white space around it.
-    mutating func document() throws(JSONError) -> Tree {
+    mutating func document() throws(JSONError) -> OrderedJSON {
         guard let value = value(depth: 0) else { throw error }
         skipSpace()
         guard position == bytes.count || allowsTrailingText else { throw error }
@@ -92,7 +83,7 @@ struct JSONParser<Tree: JSONTree> {
         return true
     }
 
-    private mutating func value(depth: Int) -> Tree? {
+    private mutating func value(depth: Int) -> OrderedJSON? {
         isTooDeep = depth >= maximumDepth
         if isTooDeep { return nil }
         skipSpace()
@@ -107,7 +98,7 @@ struct JSONParser<Tree: JSONTree> {
         }
     }
 
-    private mutating func number() -> Tree? {
+    private mutating func number() -> OrderedJSON? {
         let start = position
         _ = takeByte(UInt8(ascii: "-"))
         // Nothing stands behind a zero in front.
@@ -122,7 +113,14 @@ struct JSONParser<Tree: JSONTree> {
             if !takeByte(UInt8(ascii: "-")) { _ = takeByte(UInt8(ascii: "+")) }
             if takeDigits() == 0 { return nil }
         }
-        return validText(start..<position).flatMap { Tree(digits: $0, isWhole: isWhole) }
+        if skipsValues { return .null }
+        guard let digits = validText(start..<position) else { return nil }
+        if needsFiniteNumbers, !isWhole || position - start > Self.finiteDigitCount,
+            Double(digits)?.isFinite != true
+        {
+            return nil
+        }
+        return .number(digits)
     }
 
     /// `String(validating:)` is not specialized for slices, and would take a third of the parser's time.
@@ -143,26 +141,26 @@ struct JSONParser<Tree: JSONTree> {
         return position - start
     }
 
-    private mutating func object(depth: Int) -> Tree? {
+    private mutating func object(depth: Int) -> OrderedJSON? {
         position += 1
-        var fields = Tree.noFields
+        var fields = OrderedFields()
         if consumeByte(UInt8(ascii: "}")) { return .object(fields) }
         repeat {
             skipSpace()
             guard next == UInt8(ascii: "\""), let key = string(), consumeByte(UInt8(ascii: ":")),
                 let value = field(key, depth: depth + 1)
             else { return nil }
-            if Tree.add(value, named: key, to: &fields) { continue }
-            guard let replace else {
+            if skipsValues || fields.add(value, named: key) { continue }
+            guard allowsRepeatedKeys else {
                 repeatedKey = key
                 return nil
             }
-            replace(value, key, &fields)
+            fields.replace(value, named: key)
         } while consumeByte(UInt8(ascii: ","))
         return consumeByte(UInt8(ascii: "}")) ? .object(fields) : nil
     }
 
-    private mutating func field(_ key: String, depth: Int) -> Tree? {
+    private mutating func field(_ key: String, depth: Int) -> OrderedJSON? {
         if verbatim.isEmpty { return value(depth: depth) }
         path.append(key)
         defer { path.removeLast() }
@@ -174,13 +172,13 @@ struct JSONParser<Tree: JSONTree> {
         return .text(String(decoding: bytes[start..<position], as: UTF8.self))
     }
 
-    private mutating func array(depth: Int) -> Tree? {
+    private mutating func array(depth: Int) -> OrderedJSON? {
         position += 1
-        var values: [Tree] = []
+        var values: [OrderedJSON] = []
         if consumeByte(UInt8(ascii: "]")) { return .array(values) }
         repeat {
             guard let value = value(depth: depth + 1) else { return nil }
-            values.append(value)
+            if !skipsValues { values.append(value) }
         } while consumeByte(UInt8(ascii: ","))
         return consumeByte(UInt8(ascii: "]")) ? .array(values) : nil
     }
@@ -192,13 +190,13 @@ struct JSONParser<Tree: JSONTree> {
             position += 1
         }
         if takeByte(UInt8(ascii: "\"")) {
-            return validText(start..<position - 1)
+            return skipsValues ? "" : validText(start..<position - 1)
         }
         var text = Array(bytes[start..<position])
         while let byte = next {
             position += 1
             switch byte {
-            case UInt8(ascii: "\""): return String(validating: text, as: UTF8.self)
+            case UInt8(ascii: "\""): return skipsValues ? "" : String(validating: text, as: UTF8.self)
             case UInt8(ascii: "\\"):
                 guard let escaped = next else { return nil }
                 position += 1
@@ -219,6 +217,7 @@ struct JSONParser<Tree: JSONTree> {
     /// The character behind `\u`: four digits, or two times four for one beyond the first 65,536.
     private mutating func escapedScalar() -> Unicode.Scalar? {
         guard let first = fourDigits() else { return nil }
+        if skipsValues { return " " }
         guard (0xD800..<0xDC00).contains(first) else { return Unicode.Scalar(first) }
         guard takeByte(UInt8(ascii: "\\")), takeByte(UInt8(ascii: "u")), let second = fourDigits(),
             (0xDC00..<0xE000).contains(second)

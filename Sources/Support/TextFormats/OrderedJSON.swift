@@ -15,7 +15,7 @@ public enum OrderedJSON: Sendable {
     public static func parse(
         _ bytes: [UInt8], maximumDepth: Int, allowsComments: Bool = false
     ) throws(JSONError) -> OrderedJSON {
-        var parser = JSONParser<OrderedJSON>(bytes: bytes, maximumDepth: maximumDepth)
+        var parser = JSONParser(bytes: bytes, maximumDepth: maximumDepth)
         parser.allowsComments = allowsComments
         return try parser.document()
     }
@@ -23,10 +23,38 @@ public enum OrderedJSON: Sendable {
     /// Also reads what some other parsers accept: comments, text behind the value, and repeated keys, of
     /// which the last counts.
     public static func parseLeniently(_ bytes: [UInt8], maximumDepth: Int) -> OrderedJSON? {
-        var parser = JSONParser<OrderedJSON>(bytes: bytes, maximumDepth: maximumDepth)
+        var parser = JSONParser(bytes: bytes, maximumDepth: maximumDepth)
         (parser.allowsComments, parser.allowsTrailingText) = (true, true)
-        parser.replace = { value, key, fields in fields.replace(value, named: key) }
+        parser.allowsRepeatedKeys = true
         return try? parser.document()
+    }
+
+    /// Reads a file, a request or a response. Unlike `parse`, skips a byte order mark, converts UTF-16, and
+    /// refuses numbers beyond the range of `Double`.
+    /// - Parameters:
+    ///   - maximumDepth: keeps hostile input from using up the stack.
+    ///   - verbatim: paths of keys. An object or array at one of them is checked, and returned as the text
+    ///     that it was written as.
+    public static func parseDocument(
+        _ bytes: [UInt8], maximumDepth: Int = 8, verbatim: [[String]] = []
+    ) throws(JSONError) -> OrderedJSON {
+        var parser = JSONParser(
+            bytes: TextEncoding.utf8(bytes), maximumDepth: maximumDepth, verbatim: verbatim)
+        parser.needsFiniteNumbers = true
+        return try parser.document()
+    }
+
+    /// Nil for bytes that `parseDocument` refuses.
+    public init?(parsing bytes: [UInt8]) {
+        guard let value = try? Self.parseDocument(bytes) else { return nil }
+        self = value
+    }
+
+    /// Whether the bytes follow the grammar of JSON. Keys may be repeated, and UTF-8 is not checked.
+    public static func isWellFormed(_ bytes: [UInt8], maximumDepth: Int) -> Bool {
+        var parser = JSONParser(bytes: bytes, maximumDepth: maximumDepth)
+        parser.skipsValues = true
+        return (try? parser.document()) != nil
     }
 
     /// The field of an object.
@@ -80,16 +108,6 @@ public enum OrderedJSON: Sendable {
     }
 }
 
-extension OrderedJSON: JSONTree {
-    init?(digits: String, isWhole: Bool) { self = .number(digits) }
-
-    static var noFields: OrderedFields { OrderedFields() }
-
-    static func add(_ value: OrderedJSON, named key: String, to fields: inout OrderedFields) -> Bool {
-        fields.add(value, named: key)
-    }
-}
-
 /// The fields of an object, in their order. Keys are compared by their bytes.
 public struct OrderedFields: Sendable, RandomAccessCollection {
     private var fields: [(key: String, value: OrderedJSON)] = []
@@ -110,7 +128,7 @@ public struct OrderedFields: Sendable, RandomAccessCollection {
         indexes.isEmpty ? fields.firstIndex { $0.key == key } : indexes[key]
     }
 
-    fileprivate mutating func replace(_ value: OrderedJSON, named key: String) {
+    mutating func replace(_ value: OrderedJSON, named key: String) {
         if let index = position(of: key) { fields[index].value = value }
     }
 

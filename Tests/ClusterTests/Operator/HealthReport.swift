@@ -25,10 +25,10 @@ struct HealthReport {
             return
         }
         func read(_ name: String) -> [Problem] {
-            (json[name]?.array ?? []).map { (one: JSONValue) -> Problem in
-                let texts: [JSONValue?] = [one["text"], one["command"]]
-                let details: [JSONValue] = one["details"]?.array ?? []
-                let nodes: [JSONValue] = one["nodes"]?.array ?? []
+            (json[name]?.array ?? []).map { (one: OrderedJSON) -> Problem in
+                let texts: [OrderedJSON?] = [one["text"], one["command"]]
+                let details: [OrderedJSON] = one["details"]?.array ?? []
+                let nodes: [OrderedJSON] = one["nodes"]?.array ?? []
                 return Problem(
                     code: one["code"]?.text ?? "",
                     text: (texts.compactMap { $0?.text } + details.compactMap(\.text)).joined(

@@ -122,10 +122,10 @@ final class OperatorJudge {
     private func takeDiscard(_ outcome: Outcome, storedBefore: Set<Int>) {
         simulation.run(milliseconds: 100)
         let removed = storedBefore.subtracting(RecordLedger.stored(on: room.servers, includesJournals: false))
-        let losses = outcome.rows.filter { $0["isLoss"] == .bool(true) }
+        let losses = outcome.rows.filter { $0["isLoss"]?.boolean == true }
         ledger.change { entry in
             guard removed.contains(entry.number) else { return }
-            let isNamed = losses.contains { (row: JSONValue) -> Bool in
+            let isNamed = losses.contains { (row: OrderedJSON) -> Bool in
                 let (start, end) = (row["startOffset"]?.integer ?? 0, row["endOffset"]?.integer ?? 0)
                 return row.partition == entry.partition && start <= entry.offset && entry.offset < end
             }
@@ -215,7 +215,7 @@ final class OperatorJudge {
     }
 }
 
-extension JSONValue {
+extension OrderedJSON {
     /// Of a row with the fields `topic` and `partition`.
     fileprivate var partition: TopicPartition? {
         guard let topic = self["topic"]?.text, let number = self["partition"]?.integer else { return nil }

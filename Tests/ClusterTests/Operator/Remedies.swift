@@ -62,7 +62,7 @@ final class Remedies {
     /// The other entries about lost records lead to this one.
     private func restoreAndDiscard(_ problem: HealthReport.Problem) {
         let steps = Typist.commands(in: judge.ask(["runbook", "records-set-aside"]).output)
-        let losses = judge.ask(["set-aside", "list", "--json"]).rows.filter { $0["isLoss"] == .bool(true) }
+        let losses = judge.ask(["set-aside", "list", "--json"]).rows.filter { $0["isLoss"]?.boolean == true }
         let named = RecordLedger.topicNames.filter { problem.text.contains("\($0)-") }
         for topic in Set(named + losses.compactMap { $0["topic"]?.text }).sorted() {
             // The judge reads the restored records in any case.

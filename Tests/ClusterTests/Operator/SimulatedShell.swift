@@ -16,7 +16,7 @@ final class SimulatedShell {
 
         var lines: [Substring] { output.split(separator: "\n") }
         /// The lines of `--json`.
-        var rows: [JSONValue] { lines.compactMap { JSONValue(parsing: Array($0.utf8)) } }
+        var rows: [OrderedJSON] { lines.compactMap { OrderedJSON(parsing: Array($0.utf8)) } }
     }
 
     private unowned let simulation: ClusterSimulation

@@ -88,7 +88,7 @@ struct LocalCluster {
                 "there is no cluster in \(directory) (\(error)); start one with dmq up, or name its folder "
                     + "with --dir")
         }
-        let file = JSONValue(parsing: bytes)
+        let file = OrderedJSON(parsing: bytes)
         let nodes = file?["nodes"]?.array?.compactMap { node -> Node? in
             guard let id = node["id"]?.integer, let port = node["port"]?.integer,
                 let processID = node["pid"]?.integer

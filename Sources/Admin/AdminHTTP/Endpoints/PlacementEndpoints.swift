@@ -54,7 +54,7 @@ enum PlacementEndpoints {
         case .array(let items)?:
             replicas = []
             for item in items {
-                guard case .integer(let id) = item, let broker = Int32(exactly: id), broker >= 0 else {
+                guard let id = item.integer, let broker = Int32(exactly: id), broker >= 0 else {
                     throw body.wrong("replicas", "has something other than IDs of brokers")
                 }
                 replicas?.append(broker)

@@ -83,8 +83,7 @@ enum QuotaEndpoints {
         for (key, value) in values.sorted(by: { $0.key < $1.key }) {
             switch value {
             case .null: quota.values.append((key, nil))
-            case .integer(let number): quota.values.append((key, Double(number)))
-            case .number(let number): quota.values.append((key, number))
+            case .number: quota.values.append((key, value.double))
             default: throw body.wrong("values", "has no number for \(quotedText(key))")
             }
         }

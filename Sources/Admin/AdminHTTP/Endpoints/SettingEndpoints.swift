@@ -187,13 +187,10 @@ enum SettingEndpoints {
         }
         var wanted: [(name: String, value: String?)] = []
         for (setting, value) in fields.sorted(by: { $0.key < $1.key }) {
-            if value == .null {
+            if value.isNull {
                 wanted.append((setting, nil))
             } else {
-                wanted += try BodyReader(
-                    .object(["settings": .object([setting: value])]), at: "the body",
-                    fields: ["settings"]
-                ).settings("settings").map {
+                wanted += try BodyReader.settings([(setting, value)], of: "settings of the body").map {
                     ($0.name, type == groupType ? GroupSetting.stored($0.name, $0.value) : $0.value)
                 }
             }

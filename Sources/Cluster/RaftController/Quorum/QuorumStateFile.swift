@@ -85,7 +85,7 @@ public struct QuorumStateFile: Sendable {
 
     /// Whether the file has the fields that `parse` can do without, but that Kafka and dmq always write.
     static func hasAllFields(_ bytes: [UInt8]) -> Bool {
-        guard let value = JSONValue(parsing: bytes) else { return false }
+        guard let value = OrderedJSON(parsing: bytes) else { return false }
         let hasDirectory = value["votedDirectoryId"]?.text != nil || value["data_version"]?.integer == 0
         return hasDirectory && value["leaderId"]?.integer != nil && value["votedId"]?.integer != nil
     }
@@ -96,7 +96,7 @@ public struct QuorumStateFile: Sendable {
         func malformed(_ reason: String) -> StateFileError {
             .malformed(path: path, line: nil, reason: "\(reason); \(remedy)")
         }
-        guard let value = JSONValue(parsing: bytes) else { throw malformed("it is not JSON") }
+        guard let value = OrderedJSON(parsing: bytes) else { throw malformed("it is not JSON") }
         guard let version = value["data_version"]?.integer, version == 0 || version == 1 else {
             throw malformed("its data_version is neither 0 nor 1")
         }

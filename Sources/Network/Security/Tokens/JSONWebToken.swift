@@ -12,7 +12,7 @@ struct JSONWebToken: Sendable {
     /// `alg` as it was written.
     let algorithmName: String
     let keyID: String?
-    let claims: JSONValue
+    let claims: OrderedJSON
     /// What the signature is about: the first two parts as they came.
     let signedBytes: [UInt8]
     let signature: [UInt8]
@@ -45,8 +45,8 @@ struct JSONWebToken: Sendable {
 
     private static func object(
         _ part: Substring.UTF8View, _ name: String
-    ) throws(TokenError) -> JSONValue {
-        guard let bytes = Base64.bytes(urlText: Substring(part)), let value = JSONValue(parsing: bytes),
+    ) throws(TokenError) -> OrderedJSON {
+        guard let bytes = Base64.bytes(urlText: Substring(part)), let value = OrderedJSON(parsing: bytes),
             case .object = value
         else { throw TokenError("the \(name) of the token cannot be read") }
         return value
@@ -54,14 +54,8 @@ struct JSONWebToken: Sendable {
 
     /// A claim with a time (NumericDate), in milliseconds since the Unix epoch; nil if it is absent.
     func milliseconds(_ claim: String) throws(TokenError) -> Int64? {
-        let seconds: Double
-        switch claims[claim] {
-        case nil: return nil
-        case .integer(let whole): seconds = Double(whole)
-        case .number(let number): seconds = number
-        default: throw TokenError("the claim \(claim) of the token is no time")
-        }
-        guard (0...Self.latestSecond).contains(seconds) else {
+        guard let value = claims[claim] else { return nil }
+        guard let seconds = value.double, (0...Self.latestSecond).contains(seconds) else {
             throw TokenError("the claim \(claim) of the token is no time")
         }
         return Int64(seconds * 1000)

@@ -23,9 +23,9 @@ public struct KeySet: Sendable {
         guard bytes.count <= Self.maximumByteCount else {
             throw TokenError("it has \(bytes.count) bytes, and at most \(Self.maximumByteCount) are read")
         }
-        let document: JSONValue
+        let document: OrderedJSON
         do throws(JSONError) {
-            document = try JSONValue.parse(bytes)
+            document = try OrderedJSON.parseDocument(bytes)
         } catch {
             throw TokenError("it is no JSON: \(error)")
         }
@@ -37,7 +37,7 @@ public struct KeySet: Sendable {
         if keys.isEmpty { throw TokenError("none of its \(entries.count) keys can check signatures") }
     }
 
-    private static func key(_ entry: JSONValue) -> Key? {
+    private static func key(_ entry: OrderedJSON) -> Key? {
         if let use = entry["use"]?.text, use != "sig" { return nil }
         let algorithm = entry["alg"]?.text
         // A key for another algorithm must not be used for this one.

@@ -96,7 +96,7 @@ public final class TokenSource: Sendable, CustomStringConvertible {
         request.content = Array(form.utf8)
         try request.useTruststore(endpoint.authorities, password: endpoint.authoritiesPassword)
         let answer = try request.sendToIssuer()
-        let json = JSONValue(parsing: answer.body)
+        let json = OrderedJSON(parsing: answer.body)
         guard (200...201).contains(answer.status), let token = json?["access_token"]?.text else {
             // Such errors have no secrets (RFC 6749, section 5.2).
             let reason = [json?["error"]?.text, json?["error_description"]?.text].compactMap(\.self)

@@ -27,9 +27,9 @@ struct Topology {
     private static let lists = ["metadata-services", "storage-services"]
 
     init(_ bytes: [UInt8], path: String) throws {
-        let root: JSONValue
+        let root: OrderedJSON
         do throws(JSONError) {
-            root = try JSONValue.parse(bytes)
+            root = try OrderedJSON.parseDocument(bytes)
         } catch {
             throw CommandFailure("\(path) is not JSON: \(error)")
         }
@@ -56,7 +56,7 @@ struct Topology {
 
     /// Applies the election time-out, and notes each key that is not read. Values are not shown, because
     /// such files have secrets too.
-    private mutating func review(_ value: JSONValue, at keys: [String]) {
+    private mutating func review(_ value: OrderedJSON, at keys: [String]) {
         let name = keys.joined(separator: ".")
         if name == Self.electionKey {
             guard let number = Self.number(value), number >= 1, number <= Int32.max else {
@@ -71,7 +71,7 @@ struct Topology {
                     + "\(BrokerSettings.sessionMilliseconds.name) and "
                     + BrokerSettings.registrationMilliseconds.name)
         } else if case .object(let fields) = value {
-            for key in fields.keys.sorted() { review(fields[key] ?? .null, at: keys + [key]) }
+            for (key, field) in fields.sorted(by: { $0.key < $1.key }) { review(field, at: keys + [key]) }
         } else if keys.count == 2, keys[0] == "services", Self.lists.contains(keys[1]) {
             let unused = NameSet((value.array ?? []).flatMap(Self.unusedKeys))
             remarks += unused.sorted().map {
@@ -83,18 +83,17 @@ struct Topology {
     }
 
     /// A `url` that repeats the host and the port is true, and needs no remark.
-    private static func unusedKeys(of service: JSONValue) -> [String] {
+    private static func unusedKeys(of service: OrderedJSON) -> [String] {
         guard case .object(let fields) = service else { return [] }
         let url = "http://\(fields["host"]?.text ?? ""):\(number(fields["port"]) ?? 0)"
         let used = ["id", "host", "port"] + (fields["url"]?.text == url ? ["url"] : [])
-        return fields.keys.filter { !used.contains($0) }
+        return fields.map(\.key).filter { !used.contains($0) }
     }
 
     /// A whole number. Templates of deployment tools often put quotes around it, and some programs write 1.0.
-    private static func number(_ value: JSONValue?) -> Int64? {
+    private static func number(_ value: OrderedJSON?) -> Int64? {
         switch value {
-        case .integer(let number): number
-        case .number(let number): Int64(exactly: number)
+        case .number(let digits): Int64(digits) ?? Double(digits).flatMap { Int64(exactly: $0) }
         case .text(let text): Int64(text)
         default: nil
         }

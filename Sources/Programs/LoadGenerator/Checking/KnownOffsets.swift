@@ -21,7 +21,7 @@ struct KnownOffsets: Sendable {
 
     // MARK: Messages between machines
 
-    init(_ json: JSONValue) {
+    init(_ json: OrderedJSON) {
         key = Key(subscription: json["subscription"]?.count ?? 0, partition: json["partition"]?.count ?? 0)
         let bounds = (json["bounds"]?.array ?? []).compactMap(\.integer)
         ranges = stride(from: 1, to: bounds.count, by: 2).map { min(bounds[$0 - 1], bounds[$0])..<bounds[$0] }

@@ -71,7 +71,7 @@ final class Meeting {
             for (sender, message) in inbox.removeValue(forKey: Self.greetingStep) ?? [:] where members.isEmpty
             {
                 try Self.compare(
-                    purpose, JSONValue(parsing: message.bytes)?["purpose"]?.array?.compactMap(\.text) ?? [])
+                    purpose, OrderedJSON(parsing: message.bytes)?["purpose"]?.array?.compactMap(\.text) ?? [])
                 seen[sender] = clock.monotonicNanoseconds()
             }
             seen = seen.filter { $0.value + Self.absenceNanoseconds > now }
@@ -98,7 +98,7 @@ final class Meeting {
     /// Takes a step.
     /// - Parameter fields: writes this machine's message.
     /// - Returns: the messages of all machines, in the order of their places.
-    func gather(_ fields: (inout JSONText) -> Void) async throws -> [JSONValue] {
+    func gather(_ fields: (inout JSONText) -> Void) async throws -> [OrderedJSON] {
         step += 1
         try await send(step: step, fields)
         let start = clock.monotonicNanoseconds()
@@ -110,7 +110,7 @@ final class Meeting {
             try await receive(milliseconds: Self.greetingMilliseconds)
         }
         let messages = inbox.removeValue(forKey: step) ?? [:]
-        return try members.map { try JSONValue.parse(messages[$0]?.bytes ?? []) }
+        return try members.map { try OrderedJSON.parseDocument(messages[$0]?.bytes ?? []) }
     }
 
     /// Takes a last step. Only the machine that removes the topic waits for the others, which would
@@ -171,7 +171,7 @@ final class Meeting {
                 let part = Int(words[2]), let partCount = Int(words[3])
             else { continue }
             if step == Self.listStep, members.isEmpty {
-                let list = JSONValue(parsing: record.value ?? [])?["members"]?.array ?? []
+                let list = OrderedJSON(parsing: record.value ?? [])?["members"]?.array ?? []
                 members = list.compactMap { $0.text.flatMap { UInt64($0) } }
             } else if members.isEmpty
                 ? step == Self.greetingStep && record.offset >= freshOffset

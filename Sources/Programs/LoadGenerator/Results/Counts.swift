@@ -63,7 +63,7 @@ struct Counts: Sendable {
         return rest
     }
 
-    init(_ json: JSONValue) {
+    init(_ json: OrderedJSON) {
         for name in Name.allCases { self[name] = json["\(name)"]?.count ?? 0 }
     }
 

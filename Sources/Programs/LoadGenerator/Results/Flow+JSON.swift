@@ -36,7 +36,7 @@ extension Flow {
         }
     }
 
-    init(_ json: JSONValue) throws(LoadError) {
+    init(_ json: OrderedJSON) throws(LoadError) {
         guard let series = json["series"]?.array else {
             throw .input("it has no time series; --output writes them, and --json does not")
         }
@@ -53,7 +53,7 @@ extension Flow {
         }
     }
 
-    private static func point(_ json: JSONValue) -> Point? {
+    private static func point(_ json: OrderedJSON) -> Point? {
         guard let records = json["records"]?.count, let bytes = json["bytes"]?.count,
             let numbers = json["latencies"]?.array, numbers.count % 2 == 0
         else { return nil }
@@ -68,10 +68,9 @@ extension Flow {
     }
 }
 
-extension JSONValue {
+extension OrderedJSON {
     /// A whole number that is not negative, and small enough for sums of many.
     var count: Int? { integer.flatMap { (0..<1 << 53).contains($0) ? Int($0) : nil } }
     var nanoseconds: UInt64? { count.map { UInt64($0) } }
-    var real: Double? { if case .number(let value) = self { value } else { integer.map { Double($0) } } }
     var texts: [String]? { array?.compactMap(\.text) }
 }

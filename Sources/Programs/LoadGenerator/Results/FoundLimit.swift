@@ -112,12 +112,12 @@ struct FoundLimit: Sendable {
 }
 
 extension FoundLimit {
-    init(_ json: JSONValue) {
+    init(_ json: OrderedJSON) {
         (rate, p99Nanoseconds) = (json["recordsPerSecond"]?.count, json["p99Nanoseconds"]?.nanoseconds)
         steps = (json["steps"]?.array ?? []).map { step in
             Step(
                 rate: step["recordsPerSecond"]?.count ?? 0,
-                megabytesPerSecond: step["megabytesPerSecond"]?.real ?? 0,
+                megabytesPerSecond: step["megabytesPerSecond"]?.double ?? 0,
                 latencies: Self.percents.map { step[$0.name + "Nanoseconds"]?.nanoseconds ?? 0 },
                 fault: step["fault"]?.text)
         }

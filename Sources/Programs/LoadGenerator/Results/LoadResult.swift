@@ -173,8 +173,8 @@ extension LoadResult {
 
     /// Reads a result file. Its settings are in the order of their names.
     init(parsing bytes: [UInt8]) throws(LoadError) {
-        let json: JSONValue
-        do { json = try JSONValue.parse(bytes) } catch { throw .input("\(error)") }
+        let json: OrderedJSON
+        do { json = try OrderedJSON.parseDocument(bytes) } catch { throw .input("\(error)") }
         guard let name = json["benchmark"]?.text, let format = json["format"]?.count,
             case .object(let settings)? = json["settings"]
         else { throw .input("it is not a result of dmq-bench") }
@@ -193,6 +193,6 @@ extension LoadResult {
         }
         limit = json["limit"].map(FoundLimit.init)
         clockErrorNanoseconds = json["clockErrorNanoseconds"]?.nanoseconds
-        (isInterrupted, notes) = (json["interrupted"] == .bool(true), json["notes"]?.texts ?? [])
+        (isInterrupted, notes) = (json["interrupted"]?.boolean == true, json["notes"]?.texts ?? [])
     }
 }

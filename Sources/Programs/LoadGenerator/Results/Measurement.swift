@@ -135,7 +135,7 @@ extension Measurement {
         if let firstError { json.field("firstError", firstError) }
     }
 
-    init(_ json: JSONValue) throws(LoadError) {
+    init(_ json: OrderedJSON) throws(LoadError) {
         self.init(
             rate: json["offeredRecordsPerSecond"]?.count,
             offeredNanoseconds: json["offeredNanoseconds"]?.nanoseconds ?? 0)
@@ -147,8 +147,8 @@ extension Measurement {
         if let flow = json["written"] { written = try Flow(flow) }
         if let flow = json["read"] { read = try Flow(flow) }
         guard written != nil || read != nil else { throw .input("it has no measurement") }
-        let time = { (json: JSONValue) in
-            ProcessorTime(user: json["userSeconds"]?.real ?? 0, system: json["systemSeconds"]?.real ?? 0)
+        let time = { (json: OrderedJSON) in
+            ProcessorTime(user: json["userSeconds"]?.double ?? 0, system: json["systemSeconds"]?.double ?? 0)
         }
         (client, broker) = (json["clientCPU"].map(time) ?? client, json["brokerCPU"].map(time))
         backlog = json["backlog"].map {

@@ -13,7 +13,7 @@ public struct BearerToken: StoreCredentials, CustomStringConvertible {
     /// Reads the answer of a token service; nil if it has no usable token.
     /// - Parameter now: milliseconds since the Unix epoch, from before the request.
     public init?(answer: [UInt8], origin: String, now: Int64) {
-        guard let fields = JSONValue(parsing: answer),
+        guard let fields = OrderedJSON(parsing: answer),
             let text = (fields["access_token"] ?? fields["accessToken"])?.text, !text.isEmpty, text.fitsHeader
         else { return nil }
         // Azure's metadata service writes numbers as text.
@@ -68,7 +68,7 @@ struct TokenRequest {
     /// Shows only codes, because an error's description can repeat the request.
     private func judge(_ response: Transfer) -> ObjectStoreError? {
         if response.isSuccess { return nil }
-        let (status, fields) = (response.status, JSONValue(parsing: response.body))
+        let (status, fields) = (response.status, OrderedJSON(parsing: response.body))
         let name = StoreFault.word(fields?["error"]?.text ?? fields?["error"]?["status"]?.text)
         let number = fields?["error_codes"]?.array?.first?.integer.map { "AADSTS\($0)" }
         let code = [name, number].compactMap { $0 }.joined(separator: ", ")

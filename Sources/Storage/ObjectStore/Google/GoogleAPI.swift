@@ -44,7 +44,7 @@ struct GoogleAPI: StoreAPI {
         if response.isSuccess { return nil }
         let (status, operation) = (response.status, request.operation)
         // The errors of downloads are plain text.
-        let details = JSONValue(parsing: response.body)?["error"]
+        let details = OrderedJSON(parsing: response.body)?["error"]
         let message = details?["message"]?.text ?? String(decoding: response.body.prefix(1024), as: UTF8.self)
         let words = message.lowercased().split { !$0.isLetter && !$0.isNumber }
         let code = StoreFault.word(details?["errors"]?.array?.first?["reason"]?.text) ?? ""
@@ -105,7 +105,7 @@ extension ObjectPage {
     /// - Parameter prefix: the beginning of all keys, which is removed.
     public init?(googleListing: [UInt8], below prefix: String) {
         // An empty listing has no other field than its kind.
-        guard let root = JSONValue(parsing: googleListing), root["kind"]?.text == "storage#objects",
+        guard let root = OrderedJSON(parsing: googleListing), root["kind"]?.text == "storage#objects",
             let items = (root["items"] ?? .array([])).array,
             let token = (root["nextPageToken"] ?? .text("")).text
         else { return nil }

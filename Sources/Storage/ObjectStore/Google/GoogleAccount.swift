@@ -29,7 +29,7 @@ public struct GoogleAccount {
             ObjectStoreError(.refused, "no credentials: \(path) \(cause)")
         }
         let remedy = "use the JSON key of a service account, or a configuration of identity federation"
-        guard let root = JSONValue(parsing: file) else { throw refusal("is not JSON; \(remedy)") }
+        guard let root = OrderedJSON(parsing: file) else { throw refusal("is not JSON; \(remedy)") }
         func text(_ name: String) throws(ObjectStoreError) -> String {
             if let text = root[name]?.text, !text.isEmpty { return text }
             throw refusal("lacks the field \(name); \(remedy)")
@@ -114,7 +114,7 @@ public struct GoogleAccount {
     private static func subjectToken(_ path: String, field: String?) throws(ObjectStoreError) -> String {
         let text = try CredentialFile.read(path)
         guard let field else { return text }
-        if let token = JSONValue(parsing: Array(text.utf8))?[field]?.text { return token }
+        if let token = OrderedJSON(parsing: Array(text.utf8))?[field]?.text { return token }
         throw ObjectStoreError(.refused, "no credentials: \(path) is not JSON with the field '\(field)'")
     }
 

@@ -19,16 +19,16 @@ public struct GoogleBucket: Sendable {
     /// Reads a bucket's resource; nil if it is none.
     /// - Parameter prefix: of the objects for which the rules must hold.
     public init?(_ resource: [UInt8], prefix: String) {
-        guard let root = JSONValue(parsing: resource), root["kind"]?.text == "storage#bucket" else {
+        guard let root = OrderedJSON(parsing: resource), root["kind"]?.text == "storage#bucket" else {
             return nil
         }
         let rules = root["lifecycle"]?["rule"]?.array ?? []
         keepsVersions =
-            root["versioning"]?["enabled"] == .bool(true)
+            root["versioning"]?["enabled"]?.boolean == true
             && !rules.contains { Self.expiresVersions($0, below: prefix) }
         let seconds = root["softDeletePolicy"]?["retentionDurationSeconds"]
         softDeletionSeconds = max(seconds?.integer ?? seconds?.text.flatMap { Int64($0) } ?? 0, 0)
-        isHierarchical = root["hierarchicalNamespace"]?["enabled"] == .bool(true)
+        isHierarchical = root["hierarchicalNamespace"]?["enabled"]?.boolean == true
         let actions = rules.filter { Self.reachesCurrentObjects($0, below: prefix) }.map { $0["action"] }
         deletesObjects = actions.contains { $0?["type"]?.text == "Delete" }
         let classes: [String?] = [root["storageClass"]?.text] + actions.map { $0?["storageClass"]?.text }
@@ -36,11 +36,11 @@ public struct GoogleBucket: Sendable {
     }
 
     /// Whether the rule can apply to the current version of some object. dmq sets no custom time.
-    private static func reachesCurrentObjects(_ rule: JSONValue, below prefix: String) -> Bool {
+    private static func reachesCurrentObjects(_ rule: OrderedJSON, below prefix: String) -> Bool {
         guard case .object(let conditions) = rule["condition"] else { return false }
         return conditions.allSatisfy { name, value in
             switch name {
-            case "isLive": value != .bool(false)
+            case "isLive": value.boolean != false
             case "numNewerVersions": value.integer == 0
             case "daysSinceNoncurrentTime", "noncurrentTimeBefore", "daysSinceCustomTime", "customTimeBefore":
                 false
@@ -53,14 +53,14 @@ public struct GoogleBucket: Sendable {
 
     /// Whether the rule removes all noncurrent versions in time. Most keys have one version, which a
     /// condition on the number of newer ones would keep.
-    private static func expiresVersions(_ rule: JSONValue, below prefix: String) -> Bool {
+    private static func expiresVersions(_ rule: OrderedJSON, below prefix: String) -> Bool {
         guard rule["action"]?["type"]?.text == "Delete", case .object(let conditions) = rule["condition"],
-            conditions["isLive"] == .bool(false) || conditions["daysSinceNoncurrentTime"] != nil
+            conditions["isLive"]?.boolean == false || conditions["daysSinceNoncurrentTime"] != nil
         else { return false }
         return conditions.allSatisfy { name, value in
             switch name {
             case "age", "daysSinceNoncurrentTime": true
-            case "isLive": value == .bool(false)
+            case "isLive": value.boolean == false
             case "matchesPrefix": (value.array ?? []).compactMap(\.text).contains { prefix.hasPrefix($0) }
             default: false
             }

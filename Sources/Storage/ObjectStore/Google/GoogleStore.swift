@@ -85,7 +85,7 @@ final class GoogleStore: WebStore {
                 pace: pace)
             try client.send(request) { transfer throws(ObjectStoreError) in
                 // Local data is deleted after this answer, so the 200 of any web server must not do.
-                guard let stored = JSONValue(parsing: transfer.body), stored["crc32c"]?.text == crc else {
+                guard let stored = OrderedJSON(parsing: transfer.body), stored["crc32c"]?.text == crc else {
                     throw ObjectStoreError(.damaged, "the answer does not confirm the upload's checksum")
                 }
                 uploadedVersions?.remember(stored["generation"]?.text, of: key)

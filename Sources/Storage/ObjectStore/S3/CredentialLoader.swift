@@ -58,7 +58,7 @@ struct CredentialLoader {
     }
 
     private func askAgent(_ url: String, headers: [String]) throws(ObjectStoreError) -> Credentials {
-        let fields = JSONValue(parsing: try ask(url, headers: headers))
+        let fields = OrderedJSON(parsing: try ask(url, headers: headers))
         return try Self.temporary(from: url, tokenField: "Token") { fields?[$0]?.text }
     }
 
