@@ -100,7 +100,7 @@ func tests(
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
     "RemoteLog", "SchemaFormat", "JSONSchemaFormat", "AvroFormat", "Schemas", "RecordForm",
-    "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat",
+    "LogStorage", "KafkaProtocol", "ProtocolSchema", "ProtobufFormat", "ProtobufWire",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror", "Replication",
 ]
 
@@ -155,9 +155,10 @@ let layers: [[Target]] = [
         library("KerberosLibrary", ["Base", "CKerberos"]),
         library("SchemaFormat", ["Base", "Names", "TextFormats"]),
         library("AvroFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
-        library("ProtobufFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
+        library("ProtobufWire"),
+        library("ProtobufFormat", ["Base", "Names", "ProtobufWire", "TextFormats", "SchemaFormat"]),
         library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat", "CPCRE2"]),
-        library("OpenTelemetry", ["Names", "RecordFormat"])),
+        library("OpenTelemetry", ["Names", "ProtobufWire", "RecordFormat"])),
 
     // Record batches, the storage engine with its library, buckets and the formats in them.
     layer(
@@ -348,7 +349,8 @@ let layers: [[Target]] = [
             "BrokerTelemetry",
             [
                 "Base", "BrokerCore", "BrokerMetrics", "ClusterMetadata", "KafkaProtocol", "Names",
-                "OpenTelemetry", "RecordFormat", "Security", "Settings", "SystemIO", "Transport", "WebClient",
+                "OpenTelemetry", "ProtobufWire", "RecordFormat", "Security", "Settings", "SystemIO",
+                "Transport", "WebClient",
             ]),
         library(
             "BrokerTiering",
@@ -512,7 +514,9 @@ let package = Package(
         tests(
             "SystemIOTests",
             ["Base", "TextFormats", "SystemIO", "CLinux", "SimulationKit", "CAllocationCounter"]),
-        tests("RecordFormatTests", ["Base", "OpenTelemetry", "RecordFormat", "CAllocationCounter"]),
+        tests(
+            "RecordFormatTests",
+            ["Base", "OpenTelemetry", "ProtobufWire", "RecordFormat", "CAllocationCounter"]),
         tests("JSONSchemaFormatTests", ["TextFormats", "SchemaFormat", "JSONSchemaFormat"]),
         tests("ProtobufFormatTests", ["TextFormats", "SchemaFormat", "ProtobufFormat"]),
         tests("AvroFormatTests", ["TextFormats", "SchemaFormat", "AvroFormat", "CAllocationCounter"]),

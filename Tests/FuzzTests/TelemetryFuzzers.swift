@@ -1,4 +1,5 @@
 import OpenTelemetry
+import ProtobufWire
 internal import RecordFormat
 
 /// The metrics that clients push, and the trace headers of records.
@@ -11,7 +12,7 @@ let telemetryFuzzers = [
 private let traceParent = Array("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".utf8)
 
 /// - Parameter kind: the field of `Metric` with the data.
-private func pushedMetrics(kind: UInt64) -> [UInt8] {
+private func pushedMetrics(kind: Int) -> [UInt8] {
     var point = ProtobufWriter()
     point.write(3, fixed64: 1)
     point.write(kind == 9 ? 9 : kind == 10 ? 1 : 7, attribute: "node", 1)

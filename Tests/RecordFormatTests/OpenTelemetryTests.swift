@@ -1,4 +1,5 @@
 import OpenTelemetry
+import ProtobufWire
 import RecordFormat
 import Testing
 
@@ -18,7 +19,7 @@ struct OpenTelemetryTests {
     }
 
     /// Puts bytes into fields that contain each other, the outermost first.
-    private func nested(_ fields: [UInt64], _ bytes: [UInt8]) -> [UInt8] {
+    private func nested(_ fields: [Int], _ bytes: [UInt8]) -> [UInt8] {
         fields.reversed().reduce(bytes) { inner, field in
             var outer = ProtobufWriter()
             outer.write(field, bytes: inner)
@@ -28,6 +29,20 @@ struct OpenTelemetryTests {
 
     private func labelled(_ bytes: [UInt8]) throws -> [UInt8] {
         try PushedMetrics.labelled(bytes, [("principal", "alice")], maximumByteCount: 1000)
+    }
+
+    @Test("numbers of fixed size are written little endian, and negative integers with ten bytes")
+    func numbers() {
+        var writer = ProtobufWriter()
+        writer.write(1, fixed32: 0x0102)
+        writer.write(2, fixed64: 0x0304)
+        writer.write(3, packed: [5])
+        writer.write(16, integer: -1)
+        let fields: [[UInt8]] = [
+            [0x0D, 2, 1, 0, 0], [0x11, 4, 3, 0, 0, 0, 0, 0, 0], [0x1A, 8, 5, 0, 0, 0, 0, 0, 0, 0], [0x80, 1],
+            Array(repeating: 0xFF, count: 9), [1],
+        ]
+        #expect(writer.bytes == Array(fields.joined()))
     }
 
     @Test("a client keeps its own attributes, but cannot choose those of its identity")
@@ -50,7 +65,13 @@ struct OpenTelemetryTests {
             nested([1, 2, 2, 9, 1, 6], [0, 0, 0, 0]),
             nested([1, 2], [0x12, 5, 0]),
         ] { #expect(throws: ProtobufError.self) { try labelled(bytes) } }
-        let arrays: [UInt64] = (0..<20).flatMap { _ in [5, 1] }
+        // A group, a varint of 65 bits, and field number zero.
+        let overflow = [UInt8](repeating: 0x80, count: 9) + [2]
+        for bytes in [[0x13, 0x14], [0x10] + overflow, [0, 0]] as [[UInt8]] {
+            #expect(throws: ProtobufError.malformed) { try labelled(bytes) }
+        }
+        #expect(try labelled([0x10] + overflow.dropLast() + [1]).isEmpty)
+        let arrays: [Int] = (0..<20).flatMap { _ in [5, 1] }
         #expect(throws: ProtobufError.tooDeep(position: 50)) {
             try labelled(nested([1, 1, 1, 2] + arrays, []))
         }

@@ -2,6 +2,7 @@ internal import Base
 internal import BrokerCore
 internal import BrokerMetrics
 internal import OpenTelemetry
+internal import ProtobufWire
 internal import RecordFormat
 internal import Settings
 internal import Synchronization

@@ -1,6 +1,7 @@
 internal import Base
 internal import BrokerCore
 internal import OpenTelemetry
+internal import ProtobufWire
 internal import RecordFormat
 internal import Security
 internal import SystemIO
@@ -173,8 +174,8 @@ final class OTLPExporter: @unchecked Sendable {
 
     /// The explanation is field 2 both of the `Status` of a refusal and of a `partial_success`.
     private static func failure(in answer: WebRequest.Answer, isAccepted: Bool) -> String? {
-        let body = isAccepted ? try? ProtobufReader.value(of: 1, in: answer.body[...]) : answer.body[...]
-        let text = (try? ProtobufReader.value(of: 2, in: body ?? [])) ?? []
+        let body = isAccepted ? try? OTLPReader.value(of: 1, in: answer.body[...]) : answer.body[...]
+        let text = (try? OTLPReader.value(of: 2, in: body ?? [])) ?? []
         if text.isEmpty { return isAccepted ? nil : "status \(answer.status)" }
         return "status \(answer.status): " + String(decoding: text.prefix(200), as: UTF8.self)
     }

@@ -1,6 +1,7 @@
 internal import Base
 internal import BrokerCore
 internal import OpenTelemetry
+internal import ProtobufWire
 internal import RecordFormat
 
 /// Writes metrics as the `Metric` fields of OpenTelemetry's `ScopeMetrics`, with the field numbers of
@@ -48,7 +49,7 @@ final class OTLPMetricWriter: MetricWriter {
     }
 
     private func writePoint(
-        _ labels: [MetricLabel], in field: UInt64, _ value: (inout ProtobufWriter) -> Void
+        _ labels: [MetricLabel], in field: Int, _ value: (inout ProtobufWriter) -> Void
     ) {
         var point = ProtobufWriter()
         point.write(2, fixed64: start)
@@ -60,9 +61,9 @@ final class OTLPMetricWriter: MetricWriter {
 
     private func endFamily() {
         guard let family, !points.bytes.isEmpty else { return }
-        if family.kind != .gauge { points.write(2, varint: Self.cumulative) }
+        if family.kind != .gauge { points.write(2, integer: Self.cumulative) }
         // is_monotonic
-        if family.kind == .counter { points.write(3, varint: 1) }
+        if family.kind == .counter { points.write(3, integer: 1) }
         let words = family.name.description.split(separator: "_")
         metrics.write(2) {
             $0.write(1, text: family.name.description)

@@ -2,6 +2,7 @@ internal import Base
 internal import BrokerCore
 internal import KafkaProtocol
 internal import OpenTelemetry
+internal import ProtobufWire
 internal import RecordFormat
 internal import Security
 internal import SystemIO
@@ -93,14 +94,14 @@ final class RequestSpan: TracedRequest, @unchecked Sendable {
     func encoded(_ decompressor: Decompressor) -> [UInt8] {
         fields.write(1, packed: [SystemRandom.seed(), SystemRandom.seed()])
         fields.write(2, packed: [max(SystemRandom.seed(), 1)])
-        fields.write(6, varint: Self.serverKind)
+        fields.write(6, integer: Self.serverKind)
         fields.write(16, fixed32: Self.sampledFlag)
         write("messaging.system", "kafka")
         if error != .none {
             write("error.type", error.name)
             fields.write(15) {
                 $0.write(2, text: error.message)
-                $0.write(3, varint: Self.errorStatus)
+                $0.write(3, integer: Self.errorStatus)
             }
         }
         for link in takeLinks(decompressor) {

@@ -1,3 +1,5 @@
+internal import ProtobufWire
+
 /// The metrics that a client pushes (KIP-714): OpenTelemetry's `MetricsData`.
 public enum PushedMetrics {
     /// Checks the metrics, and adds attributes to each of their resources.
@@ -15,18 +17,18 @@ public enum PushedMetrics {
         var added = ProtobufWriter()
         for (key, value) in attributes { added.write(1, attribute: key, value) }
         var request = ProtobufWriter()
-        var all = ProtobufReader(metrics[...])
+        var all = OTLPReader(metrics[...])
         while let entry = try all.next() {
             guard entry.number == 1 else { continue }
             var (resource, others) = (added, ProtobufWriter())
-            var fields = ProtobufReader(entry.value)
+            var fields = OTLPReader(entry.value)
             while let field = try fields.next() {
                 if (2...3).contains(field.number) { others.write(field.number, bytes: Array(field.value)) }
                 guard field.number == 1 else { continue }
-                var own = ProtobufReader(field.value)
+                var own = OTLPReader(field.value)
                 while let attribute = try own.next() {
                     guard attribute.number == 1 else { continue }
-                    let key = try ProtobufReader.value(of: 1, in: attribute.value)
+                    let key = try OTLPReader.value(of: 1, in: attribute.value)
                     if attributes.contains(where: { $0.key.utf8.elementsEqual(key) }) { continue }
                     resource.write(1, bytes: Array(attribute.value))
                 }
@@ -88,26 +90,26 @@ public enum PushedMetrics {
     private static func check(_ message: ArraySlice<UInt8>, _ kind: Kind, depth: Int) throws(ProtobufError) {
         if depth > maximumDepth { throw .tooDeep(position: message.startIndex) }
         let kinds = schema[kind] ?? []
-        var reader = ProtobufReader(message)
+        var reader = OTLPReader(message)
         while let field = try reader.next() {
-            let kind = field.number <= kinds.count ? kinds[Int(field.number) - 1] : .unknown
+            let kind = field.number <= kinds.count ? kinds[field.number - 1] : .unknown
             let value = field.value
             var isValid = true
             switch (kind, field.type) {
-            case (.unknown, _), (.bytes, .bytes), (.varints, .varint), (.fixeds, .fixed64): break
+            case (.unknown, _), (.bytes, .delimited), (.varints, .varint), (.fixeds, .fixed64): break
             case (.varint, let type): isValid = type == .varint
             case (.fixed, let type): isValid = type == .fixed64
-            case (.text, .bytes): isValid = String(validating: value, as: UTF8.self) != nil
-            case (.fixeds, .bytes): isValid = value.count.isMultiple(of: 8)
-            case (.spanID, .bytes): isValid = value.isEmpty || value.count == 8
-            case (.traceID, .bytes): isValid = value.isEmpty || value.count == 16
-            case (.varints, .bytes):
-                var packed = ProtobufReader(value)
-                while !packed.rest.isEmpty { _ = try packed.readVarint() }
-            case (_, .bytes): try check(value, kind, depth: depth + 1)
+            case (.text, .delimited): isValid = String(validating: value, as: UTF8.self) != nil
+            case (.fixeds, .delimited): isValid = value.count.isMultiple(of: 8)
+            case (.spanID, .delimited): isValid = value.isEmpty || value.count == 8
+            case (.traceID, .delimited): isValid = value.isEmpty || value.count == 16
+            case (.varints, .delimited):
+                var packed = ProtobufCursor<ProtobufError>(0..<value.count)
+                while !packed.isAtEnd { _ = try packed.varint(in: value.span) }
+            case (_, .delimited): try check(value, kind, depth: depth + 1)
             default: isValid = false
             }
-            if !isValid { throw .malformed(position: value.startIndex) }
+            if !isValid { throw .malformed }
         }
     }
 }

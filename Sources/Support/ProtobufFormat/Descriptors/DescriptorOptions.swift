@@ -1,3 +1,4 @@
+internal import ProtobufWire
 internal import TextFormats
 
 /// The options of each kind of declaration, as descriptors hold them.
@@ -98,7 +99,7 @@ enum DescriptorOptions: String {
     }
 
     private func encoded(_ entries: [Option.Entry], as type: Int) -> [UInt8] {
-        var writer = WireWriter()
+        var writer = ProtobufWriter()
         for (key, value) in entries {
             guard let field = pool.messages[type].field(named: key.inValue) else { continue }
             for item in field.isRepeated ? value.items : [value] {

@@ -1,4 +1,5 @@
 internal import Base
+internal import ProtobufWire
 
 /// Encodes a linked file as a `FileDescriptorProto`.
 struct DescriptorWriter {
@@ -144,7 +145,7 @@ struct DescriptorWriter {
 /// A message of descriptor.proto, whose fields are written by their names. Nil leaves a field out.
 private struct DescriptorPart {
     private let type: Int
-    private var writer = WireWriter()
+    private var writer = ProtobufWriter()
 
     init(_ typeName: String, name: String? = nil) {
         type = BuiltInFiles.descriptorType(typeName)

@@ -4,6 +4,7 @@
 // | indexes | the message's place in the file, then in that message, ...     |
 
 internal import Base
+internal import ProtobufWire
 internal import SchemaFormat
 
 /// Translates between the messages of a file and the bytes that select them.
@@ -31,7 +32,7 @@ struct MessageIndexes {
             let (type, path) = search(roots, for: bare, as: \.fullName)
                 ?? search(roots, for: name, as: \.localName)
         else { throw .invalidData("the schema has no message \(quotedText(name))") }
-        var writer = WireWriter()
+        var writer = ProtobufWriter()
         for number in path == [0] ? path : [path.count] + path {
             writer.write(varint: Zigzag.encoded(Int64(number)))
         }

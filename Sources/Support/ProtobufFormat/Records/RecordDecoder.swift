@@ -1,4 +1,5 @@
 internal import Base
+internal import ProtobufWire
 internal import SchemaFormat
 internal import TextFormats
 

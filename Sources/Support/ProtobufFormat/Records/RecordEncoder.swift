@@ -1,4 +1,5 @@
 internal import Base
+internal import ProtobufWire
 internal import TextFormats
 
 /// Encodes a value in Protobuf's JSON mapping. Fields may have the names of the .proto file or of JSON.
@@ -8,7 +9,7 @@ struct RecordEncoder {
     func encoded(_ value: OrderedJSON, message type: Int, depth: Int = 0) throws(RecordError) -> [UInt8] {
         try RecordError.checkDepth(depth)
         let fields = pool.messages[type].fields
-        var writer = WireWriter()
+        var writer = ProtobufWriter()
         switch (pool.messages[type].wellKnown, value) {
         case (.wrapper, _): try write(value, as: fields[0], depth: depth, to: &writer)
         case (.value, _): try write(value, as: fields[Self.kindIndex(of: value)], depth: depth, to: &writer)
@@ -58,7 +59,7 @@ struct RecordEncoder {
     }
 
     private func write(
-        _ members: OrderedFields, of type: MessageType, depth: Int, to writer: inout WireWriter
+        _ members: OrderedFields, of type: MessageType, depth: Int, to writer: inout ProtobufWriter
     ) throws(RecordError) {
         var values: [Int: (key: String, value: OrderedJSON)] = [:]
         var chosen: [Int: String] = [:]
@@ -103,7 +104,7 @@ struct RecordEncoder {
         }
     }
 
-    private func write(_ value: OrderedJSON, as field: Field, depth: Int, to writer: inout WireWriter)
+    private func write(_ value: OrderedJSON, as field: Field, depth: Int, to writer: inout ProtobufWriter)
         throws(RecordError)
     {
         let wireType = field.type.wireType
@@ -138,7 +139,7 @@ struct RecordEncoder {
         try RecordError.checkDepth(depth)
         var key = OrderedJSON.text(member.key)
         if entry.key.type == .scalar(.bool), let flag = Bool(member.key) { key = .bool(flag) }
-        var writer = WireWriter()
+        var writer = ProtobufWriter()
         for (field, value) in [(entry.key, key), (entry.value, member.value)] {
             writer.write(
                 field.number, as: field.type.wireType, bytes: try encoded(value, as: field.type, depth: depth)
@@ -165,13 +166,13 @@ struct RecordEncoder {
             else {
                 throw RecordError(expected: "a constant of \(quotedText(constants.fullName))", found: value)
             }
-            var writer = WireWriter()
+            var writer = ProtobufWriter()
             writer.write(varint: bits)
             return writer.bytes
         }
     }
 
-    private func write(any members: OrderedFields, depth: Int, to writer: inout WireWriter)
+    private func write(any members: OrderedFields, depth: Int, to writer: inout ProtobufWriter)
         throws(RecordError)
     {
         if members.isEmpty { return }

@@ -1,4 +1,5 @@
 internal import Base
+internal import ProtobufWire
 internal import SchemaFormat
 internal import TextFormats
 
@@ -52,4 +53,15 @@ struct RecordError: Error, CustomStringConvertible {
     }
 
     var schemaError: SchemaError { isBeyondLimit ? .beyondLimit(description) : .invalidData(description) }
+}
+
+/// Reads the fields of a record.
+typealias WireCursor = ProtobufCursor<RecordError>
+
+extension RecordError: WireFailure {
+    init(malformed reason: String) { self.init(reason) }
+
+    static var refusesOverflow: Bool { false }
+
+    static func checkGroup(depth: Int) throws(RecordError) { try checkDepth(depth) }
 }

@@ -1,3 +1,5 @@
+internal import ProtobufWire
+
 /// Checks a payload in one pass. It accepts what Protobuf's libraries parse: unknown fields are allowed, and
 /// a known number with another wire type counts as an unknown field.
 struct RecordValidator {

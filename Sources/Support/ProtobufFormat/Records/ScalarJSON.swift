@@ -1,3 +1,4 @@
+internal import ProtobufWire
 internal import TextFormats
 
 /// The JSON forms of scalar values.
@@ -57,7 +58,7 @@ enum ScalarJSON {
             guard let bits = bits(value, as: type) else {
                 throw RecordError(expected: "a value of the type \(type.rawValue)", found: value)
             }
-            var writer = WireWriter()
+            var writer = ProtobufWriter()
             writer.write(bits: bits, as: type.wireType)
             return writer.bytes
         }

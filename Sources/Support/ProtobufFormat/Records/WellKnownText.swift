@@ -1,3 +1,4 @@
+internal import ProtobufWire
 internal import TextFormats
 
 /// The fields of a `Timestamp` or `Duration`, and their text forms.
@@ -34,7 +35,7 @@ struct SecondsAndNanos {
         return digits.isEmpty ? "" : "." + digits
     }
 
-    func write(to writer: inout WireWriter) {
+    func write(to writer: inout ProtobufWriter) {
         if seconds != 0 { writer.write(1, integer: seconds) }
         if nanos != 0 { writer.write(2, integer: nanos) }
     }

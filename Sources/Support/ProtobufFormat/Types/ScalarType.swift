@@ -1,3 +1,5 @@
+internal import ProtobufWire
+
 /// The types that are neither messages nor enums.
 enum ScalarType: String {
     case double, float, int32, int64, uint32, uint64, sint32, sint64

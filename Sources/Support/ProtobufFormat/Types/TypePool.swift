@@ -1,4 +1,5 @@
 internal import Base
+internal import ProtobufWire
 internal import SchemaFormat
 
 /// The messages and enums of a file and all its imports. Types refer to each other by their indexes here,
