@@ -1,3 +1,5 @@
+internal import TextFormats
+
 /// The headers that tell which page has sent a request, and through which proxy.
 struct RequestOrigin: Sendable {
     /// `Origin`, which browsers send with requests that may change state.
@@ -15,10 +17,8 @@ struct RequestOrigin: Sendable {
     ///   or `X-Forwarded-Host`, only after a CORS preflight, which the node never grants.
     func checkChange(host: String?, isFromConsole: Bool, _ accepted: AcceptedHosts) throws(RequestRefusal) {
         guard let origin else { return }
-        guard let scheme = ["http://", "https://"].first(where: { origin.hasPrefix($0) }) else {
-            throw .foreign
-        }
-        let name = String(origin.dropFirst(scheme.count))
+        guard let url = URLParts(origin), url.isWeb else { throw .foreign }
+        let name = url.rest
         if name == host { return }
         // A proxy may have rewritten Host. Each one in a chain appends the name that it was asked by.
         let forwarded = forwardedHost?.split(separator: ",").first.map { String($0) }

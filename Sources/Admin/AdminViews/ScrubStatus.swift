@@ -77,7 +77,7 @@ public struct ScrubStatus: Sendable {
 extension ScrubResponse.Damage {
     /// Whether the path is the URL of an object. Health has a finding of its own for the bucket, and its
     /// records cannot be given up.
-    public var isInBucket: Bool { path.drop { $0.isLetter || $0.isNumber }.hasPrefix("://") }
+    public var isInBucket: Bool { URLParts(path) != nil }
 
     public var report: NodeIntegrity.Damage {
         NodeIntegrity.Damage(

@@ -58,18 +58,16 @@ public enum ObjectStores {
     }
 
     /// Whether an argument is meant as a URL, also one of a kind that `open` refuses, and not as a path.
-    public static func isURL(_ text: String) -> Bool {
-        text.drop { $0.isLetter || $0.isNumber }.starts(with: "://")
-    }
+    public static func isURL(_ text: String) -> Bool { URLParts(text) != nil }
 }
 
 /// The parts of a store's URL.
 enum StoreLocation: Equatable {
-    /// The APIs, by the beginnings of their URLs.
+    /// The APIs, by the schemes of their URLs.
     enum Service: String, CaseIterable {
-        case s3 = "s3://"
-        case google = "gs://"
-        case azure = "az://"
+        case s3
+        case google = "gs"
+        case azure = "az"
     }
 
     /// The prefix is empty or ends with a slash.
@@ -77,8 +75,9 @@ enum StoreLocation: Equatable {
     case folder(path: String)
 
     init(_ url: String) throws(ObjectStoreError) {
-        let parts = url.split(separator: "/").dropFirst().map { String($0) }
-        let service = Service.allCases.first { url.hasPrefix($0.rawValue) }
+        let parsed = URLParts(url)
+        let parts = parsed?.segments ?? []
+        let service = parsed.flatMap { Service(rawValue: $0.scheme) }
         // Messages show the prefix.
         if service == .azure,
             url.split(whereSeparator: "?&;/".contains).contains(where: {

@@ -39,18 +39,14 @@ struct OtherRegistry {
             guard let stray = Self.options.first(where: { command.has($0.name) }) else { return nil }
             throw CommandFailure("--\(stray.name) needs --compare URL")
         }
-        guard let scheme = ["http://", "https://"].first(where: given.lowercased().hasPrefix) else {
+        guard let parts = URLParts(given), parts.isWebInAnyCase else {
             throw CommandFailure("--compare needs a URL that begins with http:// or https://")
         }
-        var rest = given.dropFirst(scheme.count)
-        var login: String?
-        if let end = rest.lastIndex(of: "@") {
-            login = PercentText.decode(rest[..<end]) ?? String(rest[..<end])
-            rest = rest[end...].dropFirst()
-        }
+        let login = parts.login.map { PercentText.decode($0) ?? $0 }
+        var rest = parts.location
         while rest.last == "/" { rest.removeLast() }
         self.command = command
-        url = scheme + rest
+        url = "\(parts.scheme.lowercased())://\(rest)"
         authorization = try Self.authorization(command, login)
         connection = try WebConnection(for: url)
     }

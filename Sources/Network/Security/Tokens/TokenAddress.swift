@@ -1,3 +1,4 @@
+internal import TextFormats
 internal import WebClient
 
 /// Where a key set or a token is, as Kafka's settings name it: `file:///PATH`, `http://...` or `https://...`.
@@ -6,14 +7,15 @@ public enum TokenAddress: Hashable, Sendable {
     case web(String)
 
     public init(_ text: String) throws(TokenError) {
-        let scheme = text.prefix { $0 != ":" }.lowercased()
-        let rest = text.dropFirst(scheme.count)
-        switch scheme {
-        case "http" where rest.hasPrefix("://"), "https" where rest.hasPrefix("://"): self = .web(text)
-        case "file" where rest.hasPrefix(":///"): self = .file(String(rest.dropFirst(3)))
-        case "file" where rest.hasPrefix(":/") && !rest.hasPrefix("://"):
-            self = .file(String(rest.dropFirst()))
-        default: throw TokenError("it must be file:///PATH, http://... or https://...")
+        let url = URLParts(text)
+        if url?.isWebInAnyCase == true {
+            self = .web(text)
+        } else if let url, url.scheme.lowercased() == "file", url.rest.hasPrefix("/") {
+            self = .file(url.rest)
+        } else if url == nil, text.lowercased().hasPrefix("file:/") {
+            self = .file(String(text.dropFirst("file:".count)))
+        } else {
+            throw TokenError("it must be file:///PATH, http://... or https://...")
         }
     }
 

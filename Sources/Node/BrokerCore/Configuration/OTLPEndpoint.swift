@@ -1,4 +1,5 @@
 internal import Settings
+internal import TextFormats
 package import WebClient
 
 /// The address of an OpenTelemetry collector, and what each request to it has.
@@ -14,9 +15,7 @@ package struct OTLPEndpoint: Sendable {
         func invalid(_ name: String, _ expected: String) -> SettingErrors {
             SettingErrors(errors: [.conflict("\(name) must be \(expected)")])
         }
-        guard text.hasPrefix("http://") || text.hasPrefix("https://"), text.split(separator: "/").count > 1,
-            text.utf8.allSatisfy({ $0 > 0x20 && !"@?#".utf8.contains($0) })
-        else {
+        guard URLParts(text)?.isPlainWebAddress == true else {
             throw invalid(
                 BrokerSettings.otlpEndpoint.name,
                 "http://HOST:PORT or https://HOST:PORT, perhaps with a path, but without user and query")

@@ -37,8 +37,11 @@ public struct GoogleAccount {
         func url(_ name: String) throws(ObjectStoreError) -> String {
             let url = try text(name)
             // The path of an impersonation has the service account's address.
-            let server = url.split(separator: "/").prefix(2).joined(separator: "//")
-            if server.isWebURL, url.hasPrefix(server), url.fitsHeader { return url }
+            if url.fitsHeader, let parts = URLParts(url), parts.isWeb, !parts.rest.hasPrefix("/"),
+                parts.segments.first?.contains("@") == false
+            {
+                return url
+            }
             throw refusal("has no URL of HTTP or HTTPS in \(name)")
         }
         self.path = path

@@ -12,9 +12,8 @@ struct StoreEndpoint: Equatable {
 
     /// - Parameter allowsPath: emulators of Azure have the account's name there.
     init(_ url: String, allowsPath: Bool = false) throws(ObjectStoreError) {
-        let parts = url.split(separator: "/").map { String($0) }
-        guard url.isWebURL, parts.count == 2 || (allowsPath && parts.count > 2),
-            !url.contains(where: { " ?#".contains($0) })
+        guard let parts = URLParts(url), parts.isPlainWebAddress, url.fitsHeader,
+            allowsPath || parts.segments.count == 1
         else {
             // The URL is not repeated, because it may contain a password or a signature.
             throw ObjectStoreError(
@@ -22,9 +21,9 @@ struct StoreEndpoint: Equatable {
                 "\(BrokerSettings.storeEndpoint.name) must be http://HOST:PORT or https://HOST, without a "
                     + "user and a \(allowsPath ? "query" : "path")")
         }
-        scheme = String(parts[0].dropLast())
-        host = parts[1]
-        path = parts.dropFirst(2).map { "/" + $0 }.joined()
+        scheme = parts.scheme
+        host = parts.segments[0]
+        path = parts.segments.dropFirst().map { "/" + $0 }.joined()
     }
 
     /// The URL without the path.
@@ -47,7 +46,7 @@ enum QueryText {
 
 extension String {
     /// Whether it is a URL of HTTP or HTTPS without a password, so that messages may show it.
-    var isWebURL: Bool { (hasPrefix("http://") || hasPrefix("https://")) && fitsHeader && !contains("@") }
+    var isWebURL: Bool { fitsHeader && URLParts(self).map { $0.isWeb && $0.login == nil } == true }
 
     var withoutFinalSlash: String { hasSuffix("/") ? String(dropLast()) : self }
 }
