@@ -36,6 +36,7 @@ public struct OTLPReader {
 
     /// The next field. The value of a number is empty.
     mutating func next() throws(ProtobufError) -> (number: Int, type: WireType, value: ArraySlice<UInt8>)? {
+        let message = message
         guard let tag = try cursor.tag(in: message.span) else { return nil }
         let range = try cursor.value(tag, in: message.span, depth: 0).range
         return (tag.number, tag.type, message.dropFirst(range.lowerBound).prefix(range.count))

@@ -111,8 +111,9 @@ public enum OrderedJSON: Sendable {
 /// The fields of an object, in their order. Keys are compared by their bytes.
 public struct OrderedFields: Sendable, RandomAccessCollection {
     private var fields: [(key: String, value: OrderedJSON)] = []
-    /// Empty for small objects, where a search is faster than hashing.
-    private var indexes: NameDictionary<Int> = [:]
+    /// Empty for small objects, where a search is faster than hashing. The literal `[:]` would cost as
+    /// much time as parsing a small object.
+    private var indexes = NameDictionary<Int>()
 
     private static let searchedCount = 16
 
