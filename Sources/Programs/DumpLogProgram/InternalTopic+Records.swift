@@ -118,6 +118,7 @@ extension InternalTopic {
 
     private static func transactionFields(_ value: TransactionLogValue, _: Int16) -> [DumpField] {
         let status = Int(value.transactionStatus)
+        let state = transactionStates.indices.contains(status) ? transactionStates[status] : "\(status)"
         let topics = value.transactionPartitions?.map { entry -> DumpValue in
             let numbers = entry.partitionIDs.map { DumpValue.integer(Int64($0)) }
             return .object([DumpField("topic", entry.topic), DumpField("partitions", .list(numbers))])
@@ -126,8 +127,7 @@ extension InternalTopic {
             DumpField("producerId", value.producerID.rawValue),
             DumpField("producerEpoch", value.producerEpoch.rawValue),
             DumpField("timeoutMs", value.transactionTimeoutMilliseconds),
-            DumpField(
-                "state", transactionStates.indices.contains(status) ? transactionStates[status] : "\(status)"),
+            DumpField("state", state),
             DumpField("partitions", topics.map(DumpValue.list) ?? .null),
             DumpField("lastUpdateTimestamp", Timestamp(value.transactionLastUpdateTimestampMilliseconds)),
             DumpField("startTimestamp", Timestamp(value.transactionStartTimestampMilliseconds)),

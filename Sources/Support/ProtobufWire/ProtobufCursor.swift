@@ -11,6 +11,7 @@ public protocol WireFailure: Error {
 
 /// Reads a part of a payload. It holds no bytes, so that it is a plain value.
 public struct ProtobufCursor<Failure: WireFailure> {
+    /// The number of a field, and how its value is encoded.
     public typealias Tag = (number: Int, type: WireType)
 
     public var position: Int
@@ -20,6 +21,7 @@ public struct ProtobufCursor<Failure: WireFailure> {
 
     @inlinable public var isAtEnd: Bool { position == end }
 
+    /// Reads a varint without a tag.
     @inlinable @inline(__always)
     public mutating func varint(in bytes: Span<UInt8>, maximumByteCount: Int = 10) throws(Failure) -> UInt64 {
         var value: UInt64 = 0
@@ -57,6 +59,8 @@ public struct ProtobufCursor<Failure: WireFailure> {
         return type == .endGroup ? nil : (number, type)
     }
 
+    /// Reads the value that follows a tag.
+    /// - Parameter depth: of the message, for the limit on nested groups.
     @inlinable @inline(__always)
     public mutating func value(_ tag: Tag, in bytes: Span<UInt8>, depth: Int) throws(Failure) -> WireValue {
         switch tag.type {
