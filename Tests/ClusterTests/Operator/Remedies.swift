@@ -86,7 +86,7 @@ final class Remedies {
         var survivors: [(server: SimulatedServer, rank: [Int64])] = []
         for server in room.present {
             guard let found = judge.run(["cluster", "recover-quorum", "--dry-run"], on: server).rows.first,
-                found["voters"]?.array?.contains(.integer(Int64(server.id))) == true,
+                found["voters"]?.array?.compactMap(\.integer).contains(Int64(server.id)) == true,
                 found["topics"]?.integer != 0
             else { continue }
             survivors.append((server, ["epoch", "endOffset", "replicas"].map { found[$0]?.integer ?? 0 }))
