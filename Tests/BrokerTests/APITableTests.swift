@@ -104,9 +104,7 @@ extension APITable {
         // A node that asks on its own behalf names neither.
         let broker = Caller(principal: Principal(name: "broker"), host: .ipv4Loopback, clientID: "node")
         #expect(Caller(EnvelopeRequest(requestPrincipal: nil), clientID: nil, sender: broker) == nil)
-        // The first release sends no principal.
-        let earlier = Caller(EnvelopeRequest(requestPrincipal: nil), clientID: nil, sender: sender)
-        #expect(earlier?.principal == .anonymous)
+        #expect(Caller(EnvelopeRequest(requestPrincipal: nil), clientID: nil, sender: sender) == nil)
         let own = try #require(Caller(EnvelopeRequest(), clientID: nil, sender: broker))
         #expect(own.host == broker.host && own.principal == broker.principal)
     }

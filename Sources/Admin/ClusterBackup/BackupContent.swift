@@ -10,12 +10,6 @@ struct BackupContent {
     /// Changes when an older release could misread a backup.
     static let newestVersion: Int64 = 3
 
-    /// The oldest version that can express this content, so that older releases read as much as possible.
-    var version: Int64 {
-        let partitions = topics.lazy.flatMap(\.partitions)
-        return partitions.contains { $0.generation > 0 || $0.start != nil || $0.isDoubtful } ? 2 : 1
-    }
-
     var recordCount: Int64 { topics.flatMap(\.partitions).reduce(0) { $0 + $1.recordCount } }
 
     /// The copied records of a partition.

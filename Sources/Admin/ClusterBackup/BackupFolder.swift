@@ -201,7 +201,7 @@ final class BackupFolder {
         var head = JSONText()
         head.object { json in
             json.field("format", "dmq-backup")
-            json.field("version", max(content.version, files.version))
+            json.field("version", files.version)
             json.field("crc32c", CRC32C.checksum(body.bytes.span.bytes))
         }
         let bytes = head.bytes + [UInt8(ascii: "\n")] + body.bytes

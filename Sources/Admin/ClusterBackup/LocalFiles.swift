@@ -16,7 +16,7 @@ final class LocalFiles: BackupFiles {
     private var recordsDirectory: String { path + "/records" }
 
     let freesBeginnings = false
-    let version: Int64 = 1
+    let version: Int64 = 2
     let remedyForKeptVersions: String? = nil
 
     /// Opens a folder for `dmq backup`, and creates it if it is missing.

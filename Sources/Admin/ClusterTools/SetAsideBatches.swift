@@ -14,9 +14,9 @@ public struct SetAsideFolder: Sendable {
     }
 
     /// How far a restore has got.
-    public var stage: SetAsideStage { SetAsideStage(rawValue: entry.stage) ?? .unknown }
+    public var stage: SetAsideStage { SetAsideStage(rawValue: entry.stage) ?? .untouched }
 
-    /// The folders of a broker. Kafka and releases before 0.5.0 list none.
+    /// The folders of a broker. Kafka lists none.
     public static func all(of broker: Int32, _ admin: Admin) async throws(ClientError) -> [SetAsideFolder] {
         do throws(ClientError) {
             let request = SetAsideRequest(operation: SetAsideOperation.list.rawValue)
@@ -29,9 +29,8 @@ public struct SetAsideFolder: Sendable {
         }
     }
 
-    /// Has the broker remember that a restore has begun, or has finished, if its release can.
+    /// Has the broker remember that a restore has begun, or has finished.
     public func noteRestore(isFinished: Bool, _ admin: Admin) async throws(ClientError) {
-        if stage == .unknown { return }
         let operation: SetAsideOperation = isFinished ? .endRestore : .beginRestore
         let request = SetAsideRequest(operation: operation.rawValue, path: entry.path)
         _ = try await admin.setAside(request, at: broker)

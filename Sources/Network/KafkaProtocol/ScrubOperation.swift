@@ -5,6 +5,6 @@ public enum ScrubOperation: Int8, Sendable {
     case start = 1
     /// Drops the damaged ranges of one replica that all other copies are known to lack.
     case giveUp = 2
-    /// Drops them also if a copy cannot be asked. Release 0.4.0 does that in `giveUp`.
+    /// Drops them also if a copy cannot be asked.
     case giveUpByForce = 3
 }

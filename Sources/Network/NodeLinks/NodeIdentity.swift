@@ -3,8 +3,8 @@ public import KafkaProtocol
 /// Finds out whether a connection has reached the node that it was opened for.
 ///
 /// Addresses pass from one node to another, for example between pods, and name servers follow late. A
-/// connection to the wrong node works, so nothing else would make the link resolve the name again. Kafka and
-/// earlier releases ignore the question, and count as the right node.
+/// connection to the wrong node works, so nothing else would make the link resolve the name again. Kafka
+/// ignores the question, and counts as the right node.
 public struct NodeIdentity: Sendable {
     /// Tells a node from another process that runs on a copy of its disk.
     public struct Process: Sendable {
@@ -19,7 +19,7 @@ public struct NodeIdentity: Sendable {
     }
 
     public let nodeID: Int32
-    /// Nil for releases before 0.6.0.
+    /// Nil for a node of another cluster.
     public let process: Process?
 
     /// Nil if the response does not say which node it is from.

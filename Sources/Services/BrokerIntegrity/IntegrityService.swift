@@ -26,7 +26,6 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
         /// The failures since damage was found or an operator asked. The first ones are often only due to
         /// replicas that are starting or being checked, so health does not show them yet.
         var failureCount = 0
-        var isHandingOver = false
         var giveUps: [(isForced: Bool, reply: GiveUpReply)] = []
     }
 
@@ -281,30 +280,9 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
 
     // MARK: Leadership
 
-    /// Asks the controller for another leader, if this one lacks records and an in-sync replica is intact.
-    /// The replica stays in sync, because its copy of new records is as good as any.
+    /// Reports missing records to the controller, which then elects an intact in-sync replica if it can.
+    /// The damaged replica stays in sync, because its copy of new records is as good as any.
     private func handOver(_ partition: TopicPartition) {
-        // The report is enough for a controller of this release. That of 0.4.0 needs a successor.
         if let image = core.image(of: partition) { broker.roles.reporter.note(partition, image) }
-        guard let current = cases[partition], !current.isHandingOver,
-            let log = try? core.leader(of: partition).log, log.repairs.lacksRecords
-        else { return }
-        current.isHandingOver = true
-        OtherCopies(of: partition, broker).survey(at: log.repairs.firstDamagedOffset ?? log.logStartOffset) {
-            [self] survey in
-            current.isHandingOver = false
-            guard !hasEnded, let successor = survey.intact?.id, let leader = try? core.leader(of: partition),
-                leader.log.repairs.lacksRecords, let image = core.image(of: partition)
-            else { return }
-            let change = AlterPartition.Change(
-                topicID: leader.topicID, partition: partition.partition, image, successor: successor)
-            core.logger.log(
-                .warn, "damaged replica hands over its leadership",
-                [LogField("partition", partition), LogField("successor", successor)])
-            let command = AlterPartition(
-                brokerID: core.nodeID, brokerEpoch: core.brokerEpoch, changes: [change])
-            // The metadata show the result, and each change of them leads here again.
-            broker.controller.send(command, on: core.lane) { _ in }
-        }
     }
 }

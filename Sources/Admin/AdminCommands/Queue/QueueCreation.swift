@@ -72,20 +72,16 @@ struct QueueCreation {
     }
 
     /// - Returns: the topics that exist already.
-    private func createTopics(onlyValidates: Bool, namesOwner: Bool = true) async throws -> [String] {
+    private func createTopics(onlyValidates: Bool) async throws -> [String] {
         // The user need not have the right to create a topic that exists.
         let found = try await admin.describeTopics([topic, letterTopic])
         let existing = found.filter { (try? $0.value.get()) != nil }.keys.sorted()
-        let missing = queue.newTopics(namesOwner: namesOwner).filter { !existing.contains($0.name) }
+        let missing = queue.newTopics().filter { !existing.contains($0.name) }
         if missing.isEmpty { return existing }
         for case .failure(let error) in try await admin.createTopics(missing, onlyValidates: onlyValidates)
             .values
         where error.code != .topicAlreadyExists {
-            guard namesOwner, error.refusalReason?.contains(TopicSettings.queueOwner.name) == true else {
-                throw error
-            }
-            // The brokers run an earlier release.
-            return try await createTopics(onlyValidates: onlyValidates, namesOwner: false)
+            throw error
         }
         return existing
     }

@@ -16,7 +16,6 @@ struct TopicUsers {
     private var admin: Admin { Admin(client) }
 
     private static let namedCount = 3
-    private static let pauseMilliseconds: Int64 = 250
     private static let denials: [ErrorCode?] = [
         .clusterAuthorizationFailed, .groupAuthorizationFailed, .topicAuthorizationFailed,
     ]
@@ -87,26 +86,10 @@ struct TopicUsers {
             return committed
         }
         // Members may not have committed yet.
-        if let subscribed = try await admin.subscribedTopics(of: group.id, among: wanted) {
-            return committed + subscribed
+        guard let subscribed = try await admin.subscribedTopics(of: group.id, among: wanted) else {
+            throw CommandFailure("the coordinator of group \(group.id) does not report subscriptions")
         }
-        return committed + (try await assignedPartitions(of: group)).map(\.topic)
-    }
-
-    /// Earlier releases tell only the assignment, for which a group may have to wait.
-    private func assignedPartitions(of group: GroupListing) async throws -> [TopicPartition] {
-        for _ in 0...client.configuration.apiMilliseconds / Self.pauseMilliseconds {
-            let found = try await admin.describeGroup(group.id)
-            var assigned: [TopicPartition] = []
-            for member in found.members {
-                assigned += member.partitions ?? []
-                assigned += member.target ?? []
-            }
-            let isSettled = found.state == "Stable" && !found.isStreamsGroup
-            if isSettled || found.members.isEmpty || !assigned.isEmpty { return assigned }
-            try await client.pause(milliseconds: Self.pauseMilliseconds)
-        }
-        throw CommandFailure("group \(group.id) waits for its assignment")
+        return committed + subscribed
     }
 
     /// A queue's settings may exist before its group.

@@ -89,18 +89,7 @@ struct GiveUpRun {
 
     /// - Returns: the ranges that the replica has dropped, after a last attempt to repair them.
     private func giveUp(_ replica: Replica, _ admin: Admin) async throws -> [Range<Offset>] {
-        guard command.flag("force") else { return try await send(.giveUp, to: replica, admin) }
-        do {
-            return try await send(.giveUpByForce, to: replica, admin)
-        } catch let error as ClientError where error.code == .invalidRequest {
-            // Release 0.4.0 has only this operation, and always forces it.
-            return try await send(.giveUp, to: replica, admin)
-        }
-    }
-
-    private func send(_ operation: ScrubOperation, to replica: Replica, _ admin: Admin) async throws
-        -> [Range<Offset>]
-    {
+        let operation: ScrubOperation = command.flag("force") ? .giveUpByForce : .giveUp
         let request = ScrubRequest(
             operation: operation.rawValue, topic: replica.partition.topic,
             partitionIndex: replica.partition.partition)

@@ -90,12 +90,7 @@ struct DiscardPlan {
         -> Group
     {
         var group = await compare(folders, client, limit)
-        // The folders of earlier releases have no stage, and were read together with the others.
-        let stages = folders.map(\.stage)
-        let hasFinished = stages.contains(.restored) && !stages.contains(.restoring)
-        let saved = folders.filter {
-            $0.stage == .restored || $0.stage == .unknown && hasFinished || $0.entry.sizeBytes == 0
-        }
+        let saved = folders.filter { $0.stage == .restored || $0.entry.sizeBytes == 0 }
         if saved.count == folders.count || group.lastCopyCount == 0 {
             group.unrestoredCount = 0
         } else if let count = group.lastCopyCount {

@@ -82,14 +82,13 @@ public struct QueueDefinition: Sendable {
     }
 
     /// The topic of the jobs, and that of the dead letters.
-    /// - Parameter namesOwner: false for the brokers of an earlier release, which refuse that setting.
-    public func newTopics(namesOwner: Bool = true) -> [NewTopic] {
+    public func newTopics() -> [NewTopic] {
         // The brokers' defaults may compact, or limit the size.
-        var keeping: [(name: String, value: String)] = [
+        let keeping: [(name: String, value: String)] = [
             (TopicSettings.cleanupPolicy.name, "delete"), (TopicSettings.retentionBytes.name, "-1"),
             (TopicSettings.retentionMilliseconds.name, "\(milliseconds("retention"))"),
+            (TopicSettings.queueOwner.name, name),
         ]
-        if namesOwner { keeping.append((TopicSettings.queueOwner.name, name)) }
         let taking: [(name: String, value: String)] = [
             (TopicSettings.takesDeadLetters.name, "true"),
             (TopicSettings.maximumMessageBytes.name, "\(Self.letterByteCount)"),

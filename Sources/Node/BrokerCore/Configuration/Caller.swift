@@ -68,11 +68,7 @@ extension Caller {
     package convenience init?(_ envelope: EnvelopeRequest, clientID: String?, sender: Caller) {
         let address = envelope.clientHostAddress
         guard let host = address.isEmpty ? sender.host : HostAddress(bytes: address) else { return nil }
-        // The first release had no authentication, and its nodes send no principal.
-        let isWithoutAuthentication = sender.principal == .anonymous
-        guard let bytes = envelope.requestPrincipal ?? (isWithoutAuthentication ? [] : nil) else {
-            return nil
-        }
+        guard let bytes = envelope.requestPrincipal else { return nil }
         var (principal, former) = (sender.principal, sender.formerPrincipal)
         var usesDelegationToken = false
         if !bytes.isEmpty {

@@ -76,7 +76,6 @@ package final class IdentityGuard {
         search.witnesses = addresses.wasOnlyVoter ? [] : otherControllers
         search.directory = host.controller.configuration.directoryID
         search.present = addresses.present.map(\.address)
-        search.believesNodeID = true
         run(search, at: places.filter { searched.insert($0.address).inserted }) { [self] in
             if isCopy { return done() }
             addresses.accept { [self] in

@@ -39,8 +39,6 @@ final class OriginalSearch {
     var directory: DirectoryID?
     /// The addresses of this process. A proxy in front of it may accept connections before it forwards them.
     var present: [NodeAddress] = []
-    /// Whether a node of an earlier release, which names no directories, counts by its ID alone.
-    var believesNodeID = false
 
     init(_ core: LaneCore) {
         self.core = core
@@ -84,8 +82,7 @@ final class OriginalSearch {
     private static let longest: Int64 = 60_000
 
     private func isOriginal(_ identity: NodeIdentity?) -> Bool {
-        guard let identity else { return false }
-        guard let other = identity.process else { return believesNodeID }
+        guard let other = identity?.process else { return false }
         let own = core.ownProcess
         return other.number != own.number && other.directories.contains(where: own.directories.contains)
     }

@@ -236,18 +236,12 @@ package final class AuthenticationGate {
             message: "the node is starting, and does not know this user and password yet, or they are wrong")
     }
 
-    /// The releases of dmq's client that take BROKER_NOT_AVAILABLE in a login for final.
-    private static let earlierReleases = ["0.1.0", "0.3.0", "0.4.0", "0.5.0"]
-
     /// Ends a failed login so that the client tries again. Kafka's clients take every error code for final,
     /// and only a closed connection for temporary.
     private func putOff(_ failure: SaslFailure, _ context: RequestContext, _ state: ConnectionState) {
         let reason = failure.message ?? "authentication failed"
         fail(context.ticket, failure) {
-            let triesAgain = state.software.map {
-                $0.name == "dmq" && !Self.earlierReleases.contains($0.version)
-            }
-            guard triesAgain == true || context.connection.isWithinProcess else {
+            guard state.software?.name == "dmq" || context.connection.isWithinProcess else {
                 return context.connection.close(because: reason)
             }
             context.respond(SaslAuthenticateResponse(errorCode: .brokerNotAvailable, errorMessage: reason))
