@@ -130,9 +130,6 @@ struct ReassignmentTests {
         #expect(try move(&image, to: []) == .invalidReplicaAssignment)
         #expect(try move(&image, to: [1, 1]) == .invalidReplicaAssignment)
         #expect(try move(&image, to: [9]) == .invalidReplicaAssignment)
-        var policy = CommandPolicy(rules: .permissive)
-        policy.copiesPartitions = false
-        #expect(try move(&image, to: [2], policy: policy) == .invalidReplicationFactor)
         try image.apply(.configuration(cordon(2)))
         #expect(try move(&image, to: [2]) == .invalidReplicaAssignment)
         let unknown = try image.run(

@@ -118,19 +118,9 @@ public struct CommandPolicy: Sendable {
     /// is set for the topic or cluster-wide. The value comes from this node's configuration. A broker with a
     /// weaker setting is still handled safely: after a crash it registers as having possibly lost records.
     public var acknowledgesOnlySynced = true
-    /// Whether brokers replicate partitions. If not, each partition has a single replica.
-    public var copiesPartitions = true
     public var rules: ConfigurationRules
 
     public init(rules: ConfigurationRules) { self.rules = rules }
-
-    /// Whether partitions may have several replicas.
-    func copiesPartitions(in image: MetadataImage) -> Bool { copiesPartitions && image.copiesPartitions }
-
-    /// The error message for a replication factor above 1 while the cluster does not support replication.
-    static let noCopiesReason =
-        "brokers do not copy partitions from each other yet; ask for a replication factor of 1, or upgrade "
-        + "all nodes and set metadata.version to \(MetadataVersion.newest)"
 }
 
 /// The inputs of a command's decision besides the metadata: offset, time, policy and randomness.

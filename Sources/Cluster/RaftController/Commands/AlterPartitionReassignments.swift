@@ -56,7 +56,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
                 }
                 if let topicRules { try Self.check(target, topicRules, image) }
                 if let record = try record(
-                    target, image, context.policy, rules[target.partition.topic], &limit)
+                    target, image, rules[target.partition.topic], &limit)
                 {
                     records.append(.partitionChange(record))
                 }
@@ -87,7 +87,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
     }
 
     private func record(
-        _ target: Target, _ image: MetadataImage, _ policy: CommandPolicy, _ rules: ReplicationRules.Topic,
+        _ target: Target, _ image: MetadataImage, _ rules: ReplicationRules.Topic,
         _ limit: inout PartitionLimit
     ) throws(CommandRefusal) -> PartitionChangeRecord? {
         let (topicID, partition) = try image.find(target.partition)
@@ -95,7 +95,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
         var keepsCount = partition.placement.keepsCount
         if let wanted = target.replicas {
             replicas = wanted
-            try Self.check(wanted, for: partition, allowsFactorChange: allowsFactorChange, image, policy)
+            try Self.check(wanted, for: partition, allowsFactorChange: allowsFactorChange, image)
             let count = Reassignment.replicasBefore(partition).count
             if wanted.count < count {
                 try Self.checkShrinking(target.partition.topic, from: count, to: wanted.count, image)
@@ -167,8 +167,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
 
     /// Throws if a partition cannot have these replicas.
     static func check(
-        _ replicas: [Int32], for partition: PartitionImage, allowsFactorChange: Bool, _ image: MetadataImage,
-        _ policy: CommandPolicy
+        _ replicas: [Int32], for partition: PartitionImage, allowsFactorChange: Bool, _ image: MetadataImage
     ) throws(CommandRefusal) {
         guard !replicas.isEmpty else {
             throw CommandRefusal(.invalidReplicaAssignment, "a partition needs a replica, none is named")
@@ -184,11 +183,6 @@ public struct AlterPartitionReassignments: ControllerCommand {
             if image.isCordoned(broker) {
                 throw CommandRefusal(
                     .invalidReplicaAssignment, "broker \(replica) is cordoned: it takes no new replicas")
-            }
-            if !policy.copiesPartitions(in: image) {
-                throw CommandRefusal(
-                    .invalidReplicationFactor,
-                    "broker \(replica) cannot get a replica: \(CommandPolicy.noCopiesReason)")
             }
         }
         let count = partition.replicationFactor

@@ -133,7 +133,7 @@ public struct CreatePartitions: MutatingCommand {
             for (index, list) in assignments.enumerated() { numbered[present + Int32(index)] = list }
             replicas = try NewPartition.checked(numbered, from: present, factor: factor, image)
         } else {
-            try NewPartition.checkFactor(Int16(clamping: factor), placer, image, context.policy)
+            try NewPartition.checkFactor(Int16(clamping: factor), placer, image)
             placer.beginTopic(topic, image)
             replicas = (0..<added).map { _ in placer.place(factor) }
         }

@@ -172,8 +172,7 @@ public struct CreateTopics: MutatingCommand {
         for (number, replicas) in assignments.enumerated() {
             let placement = Placement(
                 isByHand: !topic.assignments.isEmpty,
-                keepsCount: number == 0 && replicas.count < possibleCount
-                    && context.policy.copiesPartitions(in: draft.image))
+                keepsCount: number == 0 && replicas.count < possibleCount)
             records.append(
                 .partition(NewPartition.record(id, Int32(number), replicas: replicas, placement, draft.image))
             )
@@ -242,7 +241,6 @@ public struct CreateTopics: MutatingCommand {
             }
             try context.checkCount(topic.assignments.count)
             let assignments = try NewPartition.checked(topic.assignments, from: 0, factor: nil, image)
-            try NewPartition.checkCopies(assignments.first?.count ?? 1, image, context.policy)
             return assignments
         }
         let count = topic.partitionCount ?? context.policy.defaultPartitionCount
@@ -253,11 +251,9 @@ public struct CreateTopics: MutatingCommand {
         // Check the count before placing replicas, so that a huge count allocates nothing.
         try context.checkCount(Int(count))
         let usual =
-            context.policy.copiesPartitions(in: image)
-            ? context.policy.defaultReplicationFactor ?? Int16(clamping: max(1, min(3, placer.brokerCount)))
-            : 1
+            context.policy.defaultReplicationFactor ?? Int16(clamping: max(1, min(3, placer.brokerCount)))
         let factor = topic.replicationFactor ?? usual
-        try NewPartition.checkFactor(factor, placer, image, context.policy)
+        try NewPartition.checkFactor(factor, placer, image)
         guard placer.activeCount > 0 else {
             throw CommandRefusal(
                 .invalidReplicationFactor, "all brokers are fenced; wait until one of them is unfenced")
@@ -291,18 +287,8 @@ enum NewPartition {
         return record
     }
 
-    /// Refuses a replication factor above 1 if the cluster does not support replication.
-    static func checkCopies(
-        _ factor: Int, _ image: MetadataImage, _ policy: CommandPolicy
-    ) throws(CommandRefusal) {
-        if factor <= 1 || policy.copiesPartitions(in: image) { return }
-        throw CommandRefusal(
-            .invalidReplicationFactor,
-            "a replication factor of \(factor) is not possible: \(CommandPolicy.noCopiesReason)")
-    }
-
     static func checkFactor(
-        _ factor: Int16, _ placer: ReplicaPlacer, _ image: MetadataImage, _ policy: CommandPolicy
+        _ factor: Int16, _ placer: ReplicaPlacer, _ image: MetadataImage
     ) throws(CommandRefusal) {
         let (brokerCount, cordonedCount) = (placer.brokerCount, image.brokers.count - placer.brokerCount)
         guard factor > 0 else {
@@ -317,7 +303,6 @@ enum NewPartition {
                     + (cordonedCount > 0 ? " beside \(cordonedCount) that take no new replicas" : "")
                     + "; ask for \(max(1, brokerCount)) or less, or add brokers")
         }
-        try checkCopies(Int(factor), image, policy)
     }
 
     /// Validates a manual replica assignment, and returns the replicas in partition order.

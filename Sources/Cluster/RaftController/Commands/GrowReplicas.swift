@@ -34,7 +34,6 @@ public struct GrowReplicas: ControllerCommand {
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<Int> {
-        guard context.policy.copiesPartitions(in: image) else { return Decision(0) }
         let brokersBefore = brokersBeforeJoin(image)
         let usual = Self.fullFactor(context.policy)
         let targets = ReplicaGrowth.targets(

@@ -131,7 +131,7 @@ public struct RegisterBroker: ControllerCommand {
                 RegisterBrokerRecord.BrokerEndpoint(
                     name: $0.name, host: $0.host, port: $0.port, securityProtocol: $0.securityProtocol)
             },
-            features: recordedFeatures(known, image).sorted { $0.key < $1.key }.map {
+            features: features.sorted { $0.key < $1.key }.map {
                 RegisterBrokerRecord.BrokerFeature(
                     name: $0.key, minSupportedVersion: $0.value.lowerBound,
                     maxSupportedVersion: $0.value.upperBound)
@@ -160,25 +160,6 @@ public struct RegisterBroker: ControllerCommand {
                 "broker \(brokerID) supports \(feature.rawValue) \(supported.lowerBound) to "
                     + "\(supported.upperBound), the cluster is at \(level); run a release that fits")
         }
-        if BrokerImage.isWithoutReplication(features), image.brokers.count > 0, image.copiesPartitions {
-            throw CommandRefusal(
-                .unsupportedVersion,
-                "broker \(brokerID) runs a release without replication, and partitions of this cluster may "
-                    + "have several replicas; run a later release")
-        }
-    }
-
-    /// Returns the supported features to store in the broker's registration. dmq's first release had no
-    /// replication, and is recognized by its lack of the feature for eligible leader replicas. For a broker
-    /// that was upgraded from that release, the feature is left out while a downgrade is still possible. This
-    /// keeps replication off (`MetadataImage.copiesPartitions`).
-    private func recordedFeatures(
-        _ known: BrokerImage?, _ image: MetadataImage
-    ) -> [String: ClosedRange<Int16>] {
-        guard let known, BrokerImage.isWithoutReplication(known.features), !image.requiresReplication else {
-            return features
-        }
-        return features.filter { $0.key != ClusterFeature.eligibleLeaderReplicasVersion.rawValue }
     }
 
     /// Returns the partition changes for a broker that has restarted. The broker loses its leaderships, and

@@ -58,9 +58,6 @@ extension BrokerConfiguration {
             milliseconds: settings[BrokerSettings.metadataRetentionMilliseconds])
     }
 
-    /// Whether brokers copy partitions from each other.
-    static let copiesPartitions = true
-
     /// The limit of brokers for which the metadata have none.
     package static func partitionLimit(_ settings: SettingValues) -> Int {
         let shared = settings.replacing(.thisBroker, with: [:]).values
@@ -84,7 +81,6 @@ extension BrokerConfiguration {
         }
         policy.allowsUncleanLeaders = settings[TopicSettings.uncleanLeaderElection]
         policy.acknowledgesOnlySynced = settings[TopicSettings.durability] == .synced
-        policy.copiesPartitions = copiesPartitions
         // The controller reads the value for all brokers from the metadata, and needs the one below it.
         policy.minimumInSyncReplicas =
             settings.replacing(.allBrokers, with: [:]).values[TopicSettings.minimumInSyncReplicas]

@@ -83,7 +83,6 @@ package enum InternalTopics {
 
     /// By default three, or one for each broker if there are fewer.
     package static func initialFactor(_ set: Int16, _ core: LaneCore) -> Int16 {
-        if !BrokerConfiguration.copiesPartitions || !core.metadata.copiesPartitions { return 1 }
         if set > 0 { return set }
         return Int16(clamping: min(GrowReplicas.usualFactor, max(1, core.metadata.brokers.unfenced.count)))
     }
