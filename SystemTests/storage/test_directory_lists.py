@@ -55,21 +55,17 @@ def test_an_empty_entry_does_not_repeat_the_working_directory(system, working):
         assert start(system, f"log.dirs={working},").stop() == 0
 
 
-def test_a_working_directory_with_data_is_served_and_gets_no_new_partitions(system, working):
+def test_an_empty_entry_stops_the_start_while_the_working_directory_has_data(system, working):
     data = system.new_path("data")
     broker = start(system, f"log.dirs={data},.")
     fill(system, broker, "old")
     broker.stop()
     assert list(working.glob("old-*"))
-    broker = start(system, f"log.dirs={data},")
-    assert count(system, broker, "old") == 4
-    fill(system, broker, "new")
-    assert not list(working.glob("new-*"))
-    broker.stop()
-    named = re.search(r'Replace the empty entry by ([^"\s]+)', broker.log.read_text())[1]
+    refused = system.run(system.dmq, "server", "--listen", "127.0.0.1:0", "--set", f"log.dirs={data},")
+    assert refused.status != 0
+    named = re.search(r'replace the empty entry by ([^"\s]+)', refused.output)[1]
     broker = start(system, f"log.dirs={data},{named}")
     assert count(system, broker, "old") == 4
-    assert "empty entry" not in broker.log.read_text()
 
 
 @pytest.mark.parametrize("form", ["metadata.log.dir={0} log.dirs={0}/data-0", "log.dirs={0},{0}/data-0"])

@@ -16,8 +16,7 @@ extension BrokerConfiguration {
         let named = settings[BrokerSettings.cordonedDirectories]
         if named.contains(Self.all) { return Set(directoryPaths) }
         let entries = settings.logDirectoryPaths.filter { !$0.isEmpty }
-        let byEntry = zip(entries, directoryPaths.filter { $0 != unnamedDirectoryPath })
-            .filter { named.contains($0.0) }.map(\.1)
-        return Set(byEntry + directoryPaths.filter { named.contains($0) || $0 == unnamedDirectoryPath })
+        let byEntry = zip(entries, directoryPaths).filter { named.contains($0.0) }.map(\.1)
+        return Set(byEntry + directoryPaths.filter { named.contains($0) })
     }
 }

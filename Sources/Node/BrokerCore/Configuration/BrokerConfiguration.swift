@@ -9,8 +9,6 @@ public struct BrokerConfiguration: Sendable {
     package let memory: MemoryBudget
     /// Absolute paths.
     public let directoryPaths: [String]
-    /// The one of them that only an empty entry of `log.dirs` stands for. It is always cordoned.
-    public var unnamedDirectoryPath: String?
     /// The directory for the metadata log, which `placeMetadata` sets; nil: the first of `log.dirs`.
     public internal(set) var metadataDirectoryPath: String?
     /// `dmq.journal.dir`, without empty components.

@@ -185,19 +185,20 @@ struct ServerSettings {
 
     var history: NodeHistory {
         let settings = review().values
-        let metadata = [Self.metadataPath(settings)].compactMap { $0 }
-        return NodeHistory(paths: DirectoryList(settings).paths + metadata)
+        let directories = DirectoryList(settings)
+        let others = [directories.unnamedPath, Self.metadataPath(settings)].compactMap { $0 }
+        return NodeHistory(paths: directories.paths + others)
     }
 
     /// The configuration of the node, with all its unmet safeguards. Changes no file.
     func plan(_ settings: SettingValues) throws(SettingErrors) -> BrokerConfiguration {
+        let directories = DirectoryList(settings)
+        try directories.check()
         var configuration: BrokerConfiguration
         do throws(SettingErrors) {
-            let directories = DirectoryList(settings)
             configuration = try BrokerConfiguration(
                 settings, directoryPaths: directories.paths, coreCount: Machine.coreCount,
                 memoryByteCount: Machine.memoryByteCount)
-            configuration.unnamedDirectoryPath = directories.unnamedPath
         } catch {
             // A JAAS file or a certificate that is not read is the likely cause.
             throw SettingErrors(errors: environment.unmetSafeguards.map { .conflict($0) } + error.errors)
@@ -240,7 +241,6 @@ struct ServerSettings {
 
     func directoryWarnings(_ configuration: BrokerConfiguration) -> [String] {
         places.review(configuration.allDirectoryPaths, isNamed: namesDirectories).warnings
-            + [configuration.unnamedDirectoryPath].compactMap { $0.map(DirectoryList.warning) }
             + DataPlaces.fileSystemWarnings(configuration.storagePaths, MountTable.current)
     }
 
