@@ -24,15 +24,12 @@ struct ReassignmentTests {
     }
 
     private func move(
-        _ image: inout MetadataImage, to replicas: [Int32]?, allowsFactorChange: Bool = true,
-        policy: CommandPolicy = CommandPolicy(rules: .permissive)
+        _ image: inout MetadataImage, to replicas: [Int32]?, allowsFactorChange: Bool = true
     ) throws -> ErrorCode? {
         try image.run(
             AlterPartitionReassignments(
-                [.init(place, replicas: replicas)], allowsFactorChange: allowsFactorChange), policy: policy)[
-                0
-            ]
-            .refusal?.code
+                [.init(place, replicas: replicas)], allowsFactorChange: allowsFactorChange)
+        )[0].refusal?.code
     }
 
     /// Reports a new set of in-sync replicas, as the partition's leader does.

@@ -48,7 +48,7 @@ public struct MovePartitions: ControllerCommand {
         for step in steps {
             do throws(CommandRefusal) {
                 guard named.insert(step.partition).inserted else { throw Self.refusal("it is named twice") }
-                records.append(.partitionChange(try record(step, image, context.policy, rules, &limit)))
+                records.append(.partitionChange(try record(step, image, rules, &limit)))
                 outcomes.append(nil)
             } catch {
                 outcomes.append(error)
@@ -62,13 +62,12 @@ public struct MovePartitions: ControllerCommand {
     }
 
     private func record(
-        _ step: Step, _ image: MetadataImage, _ policy: CommandPolicy, _ rules: ReplicationRules,
-        _ limit: inout PartitionLimit
+        _ step: Step, _ image: MetadataImage, _ rules: ReplicationRules, _ limit: inout PartitionLimit
     ) throws(CommandRefusal) -> PartitionChangeRecord {
         let (topicID, partition) = try image.find(step.partition)
         try checkIsFree(partition, for: step)
         try AlterPartitionReassignments.check(
-            step.replicas, for: partition, allowsFactorChange: false, image, policy)
+            step.replicas, for: partition, allowsFactorChange: false, image)
         try checkBrokers(step, partition, image)
         try limit.add(step.replicas.filter { !partition.replicas.contains($0) })
 
