@@ -27,9 +27,9 @@ struct NodeStandingTests {
         #expect(givenUp(older: 1, newer: 7) == [2])
         #expect(givenUp(older: 0, newer: 7) == [1])
         #expect(givenUp(older: nil, newer: 7) == nil)
-        var earlierRelease = NodeStanding(nodeID: 1, clusterID: "b")
-        earlierRelease.hasData = true
-        #expect([0, 7].map { earlierRelease.outranks(node(2, .at(9), topics: $0)) } == [true, false])
+        var kafka = NodeStanding(nodeID: 1, clusterID: "b")
+        kafka.hasData = true
+        #expect([0, 7].map { kafka.outranks(node(2, .at(9), topics: $0)) } == [true, false])
     }
 
     @Test("the brokers that follow the other cluster's leader are given up with it")

@@ -31,7 +31,7 @@ struct ScrubWatchTests {
         #expect(watch(Node(), first: absent) == (false, "it was not reached when the scrub began"))
         #expect(watch(Node(startTimeMilliseconds: 200)) == (false, "it has restarted during its pass"))
         #expect(watch(Node(startTimeMilliseconds: 200, finishedTimeMilliseconds: 150)) == (false, nil))
-        #expect(watch(old, first: old).failure?.contains("Kafka or dmq before 0.4.0") == true)
+        #expect(watch(old, first: old).failure?.contains("Kafka, which has no scrubber") == true)
         #expect(watch(Self.running).failure != nil)
     }
 }

@@ -52,7 +52,7 @@ public struct CounterSurvey<Reading: CounterReading>: Sendable {
             case .offline: "broker \(id) is offline, and is not counted"
             case .silent: "broker \(id) has not reported its \(Reading.subject)\(cause)"
             case .unsupported:
-                "broker \(id) does not count its \(Reading.subject): it runs Kafka or an earlier dmq"
+                "broker \(id) does not count its \(Reading.subject): it runs Kafka"
             }
         }
     }

@@ -18,7 +18,7 @@ public struct ScrubStatus: Sendable {
     private static func failure(_ code: ErrorCode) -> String? {
         switch code {
         case .none: nil
-        case .unsupportedVersion: "it runs Kafka or dmq before 0.4.0, which have no scrubber"
+        case .unsupportedVersion: "it runs Kafka, which has no scrubber"
         case .brokerNotAvailable: "it is offline"
         case .requestTimedOut: "it does not respond"
         default: "it answers with \(code.name)"

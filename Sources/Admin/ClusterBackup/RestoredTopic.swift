@@ -139,7 +139,7 @@ struct RestoredTopic {
             .map { ($0, ConfigChange.delete) }
         changes += topic.settings.map { ($0.name, .set($0.value)) }
         if topic.hasOwnSchemas {
-            // Kafka and earlier releases would refuse the settings of dmq's registry.
+            // Kafka would refuse the settings of dmq's registry.
             let known = try await admin.describeSettings(of: .topic(topic.name)).map(\.name)
             changes.removeAll { !known.contains($0.0) }
         }

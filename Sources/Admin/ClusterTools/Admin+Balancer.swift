@@ -1,7 +1,7 @@
 public import DMQClient
 
 extension ClientError {
-    /// The request was for the balancer, and the controller has none: it is Kafka, or an earlier release.
+    /// The request was for the balancer, and the controller has none: it is Kafka.
     public var isMissingBalancer: Bool {
         if case .link(.unsupportedAPI) = self { return true }
         return code == .unsupportedVersion

@@ -3,7 +3,7 @@ public import RecordFormat
 internal import SchemaFormat
 public import TextFormats
 
-/// Writes the content of records as docs/reference/records.md describes it. The cases are the released
+/// Writes the content of records as docs/reference/records.md describes it. The cases are the documented
 /// spellings, and `IncomingRecord` reads them all.
 public enum RecordWriter: Sendable {
     /// Binary data in hexadecimal, and decoded JSON in place of the bytes.

@@ -14,7 +14,7 @@ public struct GracePeriod: Equatable, Sendable {
     public let start: Timestamp
     public let end: Timestamp
     /// All brokers that have registered up to this epoch hide the topic. Controllers raise it with each
-    /// registration, but those of earlier releases do not.
+    /// registration, but Kafka's do not.
     public var brokerEpoch: Int64
 
     /// Brokers that hide deleted topics register with this feature, which others store without knowing it.

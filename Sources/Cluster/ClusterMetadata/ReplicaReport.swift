@@ -1,5 +1,5 @@
-// The tagged field `ReplicaReportsField` of PartitionRecord and PartitionChangeRecord, which Kafka and
-// release 0.4.0 skip. Each entry has these big-endian numbers:
+// The tagged field `ReplicaReportsField` of PartitionRecord and PartitionChangeRecord, which Kafka
+// skips. Each entry has these big-endian numbers:
 //
 //   bytes  content
 //   4      the replica's node ID

@@ -1,5 +1,5 @@
 // A node that is to become a voter: it was removed for its new disk, or a quorum of one grows. Stored in
-// the metadata log as a ConfigRecord with resource type 102, which Kafka and earlier releases ignore:
+// the metadata log as a ConfigRecord with resource type 102, which Kafka ignores:
 //
 //   resourceName   name      value                                    meaning of a null value
 //   "vacancies"    node ID   the number of voters before the removal  the node is not to be added

@@ -90,8 +90,8 @@ public struct ClockTable: Sendable {
         summarize()
     }
 
-    /// A broker takes the `readings` of the controller. Kafka and earlier releases send none, and then
-    /// nothing would ever correct the known ones.
+    /// A broker takes the `readings` of the controller. Kafka sends none, and then nothing would ever
+    /// correct the known ones.
     public mutating func noteResponse(_ readings: [ClockReading]) {
         if readings.isEmpty { heard = [:] }
         for reading in readings { heard[reading.node] = reading.advanced(by: -now) }

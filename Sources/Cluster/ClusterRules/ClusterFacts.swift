@@ -11,7 +11,7 @@ public struct ClusterFacts: Sendable {
     public var silent: [Int32: String?] = [:]
     /// Brokers that the caller cannot reach, although they run.
     public var unreachable: [UnreachableBroker] = []
-    /// Empty with Kafka and earlier releases.
+    /// Empty with Kafka.
     public var contacts: [NodeContact] = []
     /// What the nodes that have a scrubber report about their files.
     public var integrity: [NodeIntegrity] = []

@@ -24,7 +24,7 @@ public enum DirectoryProblem: Sendable, Equatable {
     /// - Parameters:
     ///   - freeByteCount: nil or negative if the broker does not report it, like `totalByteCount`.
     ///   - reserveByteCount: the broker's `dmq.disk.reserve.bytes`, or 0 if that is unknown.
-    ///   - trouble: as the broker reports it; Kafka and earlier releases report none.
+    ///   - trouble: as the broker reports it; Kafka reports none.
     public static func all(
         isOffline: Bool, freeByteCount: Int64?, totalByteCount: Int64?, reserveByteCount: Int64,
         lostRecordCount: Int64, trouble: DiskTrouble? = nil, strayByteCount: Int64? = nil

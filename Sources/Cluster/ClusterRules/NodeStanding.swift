@@ -7,7 +7,7 @@
 //   4   the number of lost voters, L
 //   5   the number of fixed voters, F
 //   6   L node IDs, then F node IDs
-//   ... since 0.7.0, with a leader: its ID, the number of voters V, and V node IDs; then the number of
+//   ... with a leader: its ID, the number of voters V, and V node IDs; then the number of
 //       followers, and their IDs
 //
 // Further numbers are ignored.
@@ -31,7 +31,7 @@ public struct NodeStanding: Equatable, Sendable {
     /// The voters, if the node leads a quorum at kraft.version 0, whose voters cannot change.
     public var fixedVoters: [Int32] = []
 
-    /// The quorum that the node is in contact with; nil without a leader, and from earlier releases.
+    /// The quorum that the node is in contact with; nil without a leader, and from Kafka.
     public var quorum: WorkingQuorum?
 
     /// The nodes that fetch the metadata from this one. Brokers that are no voters speak only through them.
@@ -72,7 +72,7 @@ public struct NodeStanding: Equatable, Sendable {
     /// Between two recoveries of one cluster, the leader's ID only makes all nodes give the same advice.
     public func outranks(_ other: NodeStanding) -> Bool {
         func rank(_ node: NodeStanding) -> (Int, Int64, String, Int32) {
-            // An earlier release does not count its topics, and must not displace a cluster that has some.
+            // A node with an unknown count, such as Kafka's, must not displace a cluster that has topics.
             let contents: Int = node.topicCount.map { $0 > 0 ? 0 : 2 } ?? 1
             return (contents, node.origin?.milliseconds ?? 0, node.clusterID, node.quorum?.leaderID ?? .max)
         }

@@ -42,8 +42,8 @@ extension Controller {
 extension RegisterBroker {
     fileprivate static let ownMark = "dmq.broker"
 
-    /// The features with which dmq registers. They always have the mark, because the controllers of earlier
-    /// releases take a broker that names `streams.version` without it for Kafka.
+    /// The features with which dmq registers. They always have the mark, because `runsKafka` takes a
+    /// broker that names `group.version` without it for Kafka.
     public static let ownFeatures = ClusterFeature.supported.merging([ownMark: 0...1]) { $1 }
 }
 

@@ -105,7 +105,7 @@ extension MirrorView {
 extension MirrorReports {
     /// Brokers without mirrors would copy nothing, and let clients write.
     var releaseProblem: String? {
-        outdatedBrokers.isEmpty ? nil : "mirrors need a newer release on \(brokerList(outdatedBrokers))"
+        outdatedBrokers.isEmpty ? nil : "mirrors need dmq instead of Kafka on \(brokerList(outdatedBrokers))"
     }
 }
 

@@ -14,7 +14,7 @@ public struct RemovalPreview: Sendable, Equatable {
         (self.offsets, self.freedEndOffset, self.freedByteCount) = (offsets, freedEndOffset, freedByteCount)
     }
 
-    /// Nil if the field is missing or malformed, as from Kafka and from releases before 0.7.0.
+    /// Nil if the field is missing or malformed, as from Kafka.
     public init?(_ fields: [UnknownTaggedField]) {
         guard let numbers = RemovalPreviewField.numbers(in: fields), numbers.count >= 4,
             numbers.allSatisfy({ $0 >= 0 }), numbers[0] <= numbers[1]

@@ -11,7 +11,7 @@ extension BrokerNode {
     /// Whether the cluster has created one of its own topics, and so has coordinators of that kind.
     public func hasTopic(_ topic: InternalTopic) -> Bool { metadataView()?.image.topics[topic.name] != nil }
 
-    /// The online brokers that run neither Kafka nor an earlier release, by their IDs. Not from a lane.
+    /// The online brokers that run dmq, by their IDs. Not from a lane.
     /// - Returns: nil if the node is stopping.
     public func brokersThatExamineHealth() -> [Int32]? {
         metadataView()?.image.brokers.sorted.filter {
@@ -28,7 +28,7 @@ extension BrokerNode {
         var facts = Readiness.Facts(
             hasQuorum: view.hasQuorum,
             isFenced: configuration.roles.contains(.broker) && broker?.isActive != true)
-        // The lanes are asked, because a controller of an earlier release stores no reports.
+        // The lanes are asked, because a controller of Kafka stores no reports.
         let repairs = Set(lanes.all.flatMap { lane in lane.logsBeingFilled.withLock { $0 } })
         for topic in image.topics.sortedByName {
             for (number, partition) in topic.partitions.enumerated() where partition.replicas.contains(id) {

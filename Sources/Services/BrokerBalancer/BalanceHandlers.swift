@@ -112,7 +112,7 @@ enum BalanceHandlers {
     }
 
     private static func refuse(_ refusal: CommandRefusal, _ context: RequestContext) {
-        // A controller of an earlier release refuses the forwarded request, which then ends here.
+        // A controller of Kafka refuses the forwarded request, which then ends here.
         let refusal = refusal.isAboutLeadership ? Balancer.inactive : refusal
         context.note("balancer request refused", refusal)
         context.respond(BalanceResponse(errorCode: refusal.code, errorMessage: refusal.message))

@@ -84,7 +84,7 @@ final class Balancer: @unchecked Sendable {
     }
 
     static let inactive = CommandRefusal(
-        .notController, "no active controller with a balancer was found; it may run an earlier release")
+        .notController, "no active controller with a balancer was found; it may run Kafka")
     private static let busy = CommandRefusal(
         .throttlingQuotaExceeded, "too many requests wait for a plan; try again")
 

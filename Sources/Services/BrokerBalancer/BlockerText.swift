@@ -127,7 +127,7 @@ extension BlockerText {
         case .noLoadReport(let id):
             return (
                 .noLoadReport, "broker \(id) has not reported its load, so leaders and load are not spread",
-                "upgrade it if it runs Kafka or an earlier release, or check its way to the controller"
+                "move it to dmq if it runs Kafka, or check its way to the controller"
             )
         case .noLeader:
             return (

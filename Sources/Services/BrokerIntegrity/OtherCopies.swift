@@ -147,7 +147,7 @@ struct OtherCopies {
         }
     }
 
-    /// Reads as a consumer from Kafka or an earlier release. Such a broker does not say what it has purged,
+    /// Reads as a consumer from a Kafka broker. Such a broker does not say what it has purged,
     /// and it passes over a lost segment without an error.
     private func fetch(
         _ peer: PeerBroker, _ offset: Offset, byteCount: Int32, then: @escaping (ReadReplicaResponse) -> Void

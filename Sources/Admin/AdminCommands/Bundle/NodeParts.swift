@@ -97,7 +97,7 @@ struct NodeParts: Sendable {
         case .report(let bytes): try output.write(bytes)
         case .failure(let reason): throw CommandFailure(reason)
         case nil where [ErrorCode.none, .unsupportedVersion].contains(found?.errorCode):
-            throw CommandFailure("node \(node) runs Kafka or an earlier release, which does not tell that")
+            throw CommandFailure("node \(node) runs Kafka, which does not tell that")
         case nil: throw CommandFailure("node \(node) does not answer broker \(asked)")
         }
         return true

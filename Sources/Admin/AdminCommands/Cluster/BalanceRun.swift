@@ -99,7 +99,7 @@ struct BalanceRun {
             return try await admin.balance(order, onlyValidates: command.flag("dry-run"), moveLimit: limit)
         } catch {
             guard error.isMissingBalancer else { throw error }
-            throw CommandFailure("this cluster has no balancer: its controller is Kafka, or an earlier dmq")
+            throw CommandFailure("this cluster has no balancer: its controller is Kafka")
         }
     }
 }

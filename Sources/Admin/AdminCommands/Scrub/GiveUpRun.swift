@@ -41,7 +41,7 @@ struct GiveUpRun {
                         + "cannot be decoded; add --force if you mean it")
             }
             guard warnings.isEmpty || command.flag("force") else {
-                throw CommandFailure("nothing was given up; start or upgrade those replicas, or add --force")
+                throw CommandFailure("nothing was given up; start those replicas, or add --force")
             }
         }
         // Several replicas may lack the same records.

@@ -4,7 +4,7 @@ internal import ClusterTools
 import DMQClient
 internal import KafkaProtocol
 
-/// Sends Scrub requests for the whole cluster to a broker that serves them. During an upgrade only some do.
+/// Sends Scrub requests for the whole cluster to a broker that serves them. Kafka's brokers do not.
 struct ScrubContact {
     private let admin: Admin
     /// The brokers to try. The one that has answered last comes first.

@@ -130,7 +130,7 @@ struct TopicTrim {
         }
     }
 
-    /// What the leaders would free. Those of Kafka and of releases before 0.7.0 do not tell.
+    /// What the leaders would free. Those of Kafka do not tell.
     private func preview(_ offsets: [TopicPartition: Offset], _ admin: Admin) async
         -> [TopicPartition: RemovalPreview]
     {

@@ -22,7 +22,7 @@ enum HistoryEndpoints {
                 SchemaField("brokers", .list(.count), "those that are added up"),
                 SchemaField("missingBrokers", .list(.count), "offline or silent, and left out of all points"),
                 SchemaField(
-                    "unsupportedBrokers", .list(.count), "keep no history: an earlier release, or no HTTP"),
+                    "unsupportedBrokers", .list(.count), "keep no history: Kafka, or no HTTP"),
                 SchemaField("points", .list(.named("HistoryPoint")), "oldest first"),
             ])
         ),

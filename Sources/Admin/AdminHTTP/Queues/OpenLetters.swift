@@ -157,7 +157,7 @@ final class OpenLetters {
         let page = try FetchedBatches(partition, offset..<offset + 1, byteCount: 1, call)
         guard let found = page.records.first.flatMap({ entry($0, in: partition) }) else { throw absence }
         guard progress.storesSingleLetters else {
-            throw .unavailable("A broker cannot settle single letters.", hint: "Complete the upgrade.")
+            throw .unavailable("Kafka cannot settle single letters.", hint: "Move all nodes to dmq.")
         }
         let value = try visit(found)
         reached[partition.partition] = offset + 1

@@ -47,7 +47,7 @@ public struct HealthQuestion<Request: RequestMessage>: Sendable {
 
 /// Why a question has no answer. The texts are half a sentence.
 public enum Unanswered: Error, Sendable, Equatable {
-    /// The node runs Kafka or an earlier release, so what was asked about does not exist there.
+    /// The node runs Kafka, so what was asked about does not exist there.
     case unsupported
     /// No response has arrived in time.
     case silent(String?)

@@ -65,7 +65,7 @@ struct NodeReports<Source: HealthSource> {
         return HealthQuestion(request, 0...0) { $0.errorCode }
     }
 
-    /// During an upgrade only some brokers serve the request.
+    /// Kafka's brokers do not serve the request.
     private func askAll() async -> Result<[ScrubResponse.Node], Unanswered> {
         var failure = relays.isEmpty ? Unanswered.refused("no broker is online") : .unsupported
         for relay in relays {

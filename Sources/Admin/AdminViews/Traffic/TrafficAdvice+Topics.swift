@@ -151,7 +151,7 @@ extension TrafficAdvice {
     }
 
     var bucket: TrafficFinding? {
-        // Kafka and earlier releases replicate directly.
+        // Kafka replicates directly.
         if brokers.contains(where: { $0.state == .unsupported }) { return nil }
         var saving = Saving()
         var sources = Set(flows.routes(of: .bucket).map(\.source))

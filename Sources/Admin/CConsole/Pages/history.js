@@ -22,7 +22,7 @@ function fittingPeriod({ points, timestamp }) {
     return (periods.find(([, length]) => length >= age) ?? periods.at(-1))[1];
 }
 
-const omissions = (history) => [[history.missingBrokers, 'not responding'], [history.unsupportedBrokers, 'older release']]
+const omissions = (history) => [[history.missingBrokers, 'not responding'], [history.unsupportedBrokers, 'no history']]
     .filter(([ids]) => ids.length > 0).map(([ids, reason]) => `Without ${brokerList(ids)} (${reason}). `);
 
 // Each broker keeps its own history in memory, so a sum lacks the brokers that are down or have restarted. A sample that

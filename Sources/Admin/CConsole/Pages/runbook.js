@@ -5,7 +5,7 @@ import { data, h, note, show } from './elements.js';
 
 const entryPath = (name) => `#/runbook/${encodeURIComponent(name)}`;
 
-// Leads from a finding to its entry. Nodes of earlier releases send no code.
+// Leads from a finding to its entry.
 export const runbookButton = ({ code }) =>
     code && h('a.button', { href: entryPath(code), 'aria-label': `What to do: ${code}` }, 'What to do');
 

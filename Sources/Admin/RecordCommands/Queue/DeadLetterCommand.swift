@@ -212,7 +212,7 @@ package struct DeadLetterCommand {
             return only == nil || skippedCount == 0
         }
         if only != nil, !reader.storesSingleLetters {
-            Terminal.complain("a broker of an earlier release keeps this letter open for the next redrive")
+            Terminal.complain("Kafka keeps this letter open for the next redrive")
         }
         try report("sent back", [("sent", sentCount), ("skipped", skippedCount)])
         return skippedCount == 0
@@ -222,8 +222,7 @@ package struct DeadLetterCommand {
         let reader = try await makeReader(includesSettled: false, settles: true)
         let count = try await settleAll(reader) { _ in
             if only == nil || reader.storesSingleLetters { return true }
-            throw CommandFailure(
-                "the brokers cannot discard single letters; upgrade them, or leave out --only")
+            throw CommandFailure("Kafka cannot discard single letters; leave out --only")
         }
         try report("discarded", [("discarded", count)])
         return true

@@ -92,8 +92,8 @@ public enum BalanceOrder: Hashable, Sendable {
 }
 
 extension Admin {
-    /// The state and the plan of the balancer. Kafka and earlier releases of dmq have none: the call then
-    /// fails with `LinkError.unsupportedAPI`.
+    /// The state and the plan of the balancer. Kafka has none: the call then fails with
+    /// `LinkError.unsupportedAPI`.
     /// - Parameter moveLimit: the most moves that the result lists.
     public func describeBalance(moveLimit: Int = 100) async throws(ClientError) -> BalanceStatus {
         try await send(BalanceRequest(), .describe, moveLimit: moveLimit)

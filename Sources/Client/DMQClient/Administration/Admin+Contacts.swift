@@ -48,7 +48,7 @@ extension Admin {
     /// Asks brokers once which nodes they reach. Each gets a new connection: fenced brokers are not in the
     /// metadata, and existing connections may be waiting for the controller.
     /// - Parameter isEnough: whether the other brokers are not waited for after this answer.
-    /// - Returns: the values of `NodeContactField`, which Kafka and earlier releases do not send.
+    /// - Returns: the values of `NodeContactField`, which Kafka does not send.
     /// - Throws: if the user may not describe the cluster.
     public func describeContacts(
         at addresses: [NodeAddress], milliseconds: Int64,

@@ -3,7 +3,7 @@ internal import KafkaProtocol
 extension Admin {
     /// Those of the topics that the members of a classic, consumer or streams group subscribe to. The group
     /// may wait for its assignment, and may have other topics that the user must not see.
-    /// - Returns: nil from Kafka and earlier releases.
+    /// - Returns: nil from Kafka.
     package func subscribedTopics(of group: String, among topics: [String]) async throws(ClientError)
         -> [String]?
     {

@@ -183,7 +183,7 @@ public struct LogDirectoryDescription: Sendable {
         public let isAtByteLimit: Bool
         /// Whether appends queue because the device takes no more requests.
         public let isAtRequestLimit: Bool
-        /// Nil for a broker before release 0.7.0.
+        /// Nil if the broker reports no place that this client knows.
         public let journalPlace: JournalPlace?
 
         init?(_ numbers: [Int64]?) {

@@ -9,7 +9,7 @@ internal import SystemIO
 package struct RedriveProgress: Sendable {
     /// The share group that stores it.
     package let group: String
-    /// False after the response of an earlier release, which stores only the first open offset.
+    /// False after the response of Kafka, which stores only the first open offset.
     package private(set) var storesSingleLetters = true
     private let run = Int64(truncatingIfNeeded: SystemRandom.seed())
     private var settled: [TopicPartition: RangeSet<Int64>] = [:]

@@ -19,7 +19,7 @@ public struct AlterPartition: ControllerCommand {
         public var leaderRecoveryState: LeaderRecoveryState
         /// The log end of the sender's replica. If this is set, `inSyncReplicas` is ignored.
         public var report: LogEndReport?
-        /// The in-sync replica that is to lead instead: as planned, or because the leader's log is damaged.
+        /// The in-sync replica that is to lead instead: as planned, or from a damaged leader of 0.7.0.
         public var successor: Int32?
         /// What the sender's replica lacks. If this is set, `inSyncReplicas` is ignored.
         public var shortfall: Shortfall?

@@ -105,8 +105,8 @@ public struct DeleteTopics: MutatingCommand {
         if context.hasKafkaNode || image.brokers.firstWithoutGracePeriods != nil {
             throw CommandRefusal(
                 .policyViolation,
-                "topic \(topic.name) has a grace period, which Kafka and earlier releases cannot "
-                    + "keep; upgrade all nodes, or set dmq.delete.grace.ms=0 on the topic")
+                "topic \(topic.name) has a grace period, which Kafka cannot keep; move all nodes to dmq, "
+                    + "or set dmq.delete.grace.ms=0 on the topic")
         }
         let period = GracePeriod(
             from: time ?? context.now, milliseconds: grace, brokerEpoch: image.brokers.latestEpoch)

@@ -83,7 +83,7 @@ public struct PurgeTopics: ControllerCommand {
                 restored.insert(id)
                 return CommandRefusal(
                     .policyViolation,
-                    "an earlier release may have served the topic since its deletion, so it is back")
+                    "Kafka or an earlier release may have served the topic since its deletion, so it is back")
             }
             removed.insert(id)
             return nil

@@ -59,7 +59,7 @@ public struct RegisterBroker: ControllerCommand {
     /// directories still have every record that it had synced. Nil if it cannot state that.
     public var syncedEpoch: Int64?
     /// The latest epoch of this broker in the metadata that the registering process has seen; -1 if it has
-    /// seen none. The controller uses it to detect delayed requests. Nil in requests of older dmq releases.
+    /// seen none. The controller uses it to detect delayed requests. Nil if the request does not name it.
     public var knownEpoch: Int64?
 
     public init(

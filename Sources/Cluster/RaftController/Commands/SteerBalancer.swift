@@ -52,7 +52,7 @@ public enum SteerBalancer: ControllerCommand {
             state.filling = filling
             if state.run == completed { state.run = nil }
         }
-        // A controller of an earlier release unregisters brokers without ending their drains.
+        // Stored drains may name brokers that have been unregistered since.
         return state.keeping { image.brokers[$0] != nil }
     }
 

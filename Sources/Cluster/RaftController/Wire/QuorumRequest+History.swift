@@ -6,7 +6,7 @@ extension QuorumRequest {
     /// When the sender's cluster was founded; nil from Kafka, earlier releases and empty nodes.
     var origin: ClusterOrigin? { ClusterOrigin(number: ClusterOriginField.read(taggedFields)) }
 
-    /// The last elections in the sender's log; empty from Kafka, earlier releases and empty nodes.
+    /// The last elections in the sender's log; empty from Kafka and empty nodes.
     var elections: ElectionHistory { ElectionHistory(numbers: ElectionsField.numbers(in: taggedFields)) }
 
     private var taggedFields: [UnknownTaggedField] {

@@ -6,7 +6,7 @@ package import Settings
 /// The values that the brokers of a cluster have for each `ComparedSetting`.
 ///
 /// A broker registers those of its settings file as names of features, `dmq.default.NAME=VALUE`. Unlike a
-/// tagged field, these are also stored by controllers of Kafka and of earlier releases.
+/// tagged field, these are also stored by controllers of Kafka.
 package struct BrokerDefaults {
     private let image: MetadataImage
     /// The settings of each broker, in the order of their precedence.
@@ -118,7 +118,7 @@ package struct BrokerDefaults {
 }
 
 extension BrokerImage {
-    /// False for Kafka and for earlier releases, which delete by their own clock and settings.
+    /// False for Kafka, which deletes by its own clock and settings.
     var comparesItself: Bool { features[BrokerDefaults.feature] != nil }
 }
 

@@ -7,7 +7,7 @@ internal import Transport
 
 /// The start of a node whose disks are not those that the cluster knows.
 extension ControllerHost {
-    /// How long a broker waits to be a voter again. A leader of an earlier release never makes it one.
+    /// How long a broker waits to be a voter again. A leader that runs Kafka never makes it one.
     private static let rejoinMilliseconds: Int64 = 10_000
     private static let rejoinCheckMilliseconds: Int64 = 50
 

@@ -6,8 +6,8 @@ package import NodeLinks
 internal import RecordFormat
 package import SystemIO
 
-/// Asks a broker whether it is there. The request is DescribeCluster with a tagged field, so that Kafka and
-/// earlier releases answer it too. The answer touches no disk.
+/// Asks a broker whether it is there. The request is DescribeCluster with a tagged field, so that Kafka
+/// answers it too. The answer touches no disk.
 package final class PeerPing: Exchange {
     private var request = DescribeClusterRequest()
     private let completion: (PeerLiveness.Outcome, String?) -> Void

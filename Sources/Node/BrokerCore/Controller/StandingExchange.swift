@@ -6,7 +6,7 @@ internal import RaftController
 internal import RecordFormat
 
 /// How two nodes exchange their `NodeStanding`: in tagged fields of a pre-vote for an empty log in epoch 0.
-/// Nodes answer votes while they start, and such a request changes nothing in Kafka or an earlier release.
+/// Nodes answer votes while they start, and such a request changes nothing in Kafka.
 enum StandingExchange {
     /// Allows for a connection with TLS and a login.
     private static let milliseconds: Int64 = 2_000
@@ -45,16 +45,16 @@ enum StandingExchange {
             {
                 return node < 0 || other.nodeID == node ? done(true, other) : done(false, nil)
             }
-            // With the same cluster ID, Raft's own rules protect the log of an earlier release.
+            // With the same cluster ID, Raft's own rules protect the log of a Kafka node.
             guard answer.body.errorCode == .inconsistentClusterID, node >= 0 else {
                 return done(answer.body.errorCode == .none, nil)
             }
-            askEarlierRelease(node, at: address, peers) { done($0 != nil, $0) }
+            askKafkaNode(node, at: address, peers) { done($0 != nil, $0) }
         }
     }
 
-    /// An earlier release names its cluster only once it serves.
-    private static func askEarlierRelease(
+    /// Kafka sends no standing, and names its cluster in DescribeCluster.
+    private static func askKafkaNode(
         _ node: Int32, at address: NodeAddress, _ peers: PeerLinks, done: @escaping (NodeStanding?) -> Void
     ) {
         peers.ask(DescribeClusterRequest(), of: node, at: address, .standings, milliseconds: milliseconds) {

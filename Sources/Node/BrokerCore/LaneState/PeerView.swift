@@ -8,7 +8,7 @@ package struct PeerView: Sendable, Equatable {
     var isOutOfTouch = false
     /// A peer knows that other brokers lead in place of this one.
     var isDeposed = false
-    /// False under a controller of Kafka or of an earlier release, which would never end a demotion.
+    /// False under a controller of Kafka, which would never end a demotion.
     var honorsDemotions = true
 
     /// Whether other brokers may have taken over without this one learning of it.

@@ -47,7 +47,7 @@ final class QuorumLinks: QuorumPeers {
         guard let address = address(node), !links.isolatedNodes.contains(node) else { return }
         let use: PeerLinks.Use = request.isTransfer ? .metadataLog : .elections
         let finish: QuorumExchange.Completion = { [weak self] result in
-            // Kafka and earlier releases do not say which node they are when a connection opens.
+            // Kafka does not say which node it is when a connection opens.
             if case .success(let response) = result, let code = response.misdirection {
                 self?.notReached(node, address)
                 self?.links.leaveWrongNode(node, use, "it answers \(code.name)")

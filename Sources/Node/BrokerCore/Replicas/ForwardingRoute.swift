@@ -51,8 +51,7 @@ final class ForwardingRoute {
     /// Behind the first, until the route is open.
     private var waiting: [(ForwardedRecords, (ProduceAnswer) -> Void)] = []
     private var attemptsLeft = 200
-    /// The producers whose sequence numbers the leader checks. Kafka and earlier releases accept any number
-    /// from others.
+    /// The producers whose sequence numbers the leader checks. Kafka accepts any number from others.
     private var knownProducers: Set<ProducerID>
     /// The later batches of producers whose first batch has no answer yet.
     private var laterBatches: [ProducerID: [(ForwardedRecords, (ProduceAnswer) -> Void)]] = [:]

@@ -5,7 +5,7 @@ internal import RecordFormat
 
 /// A `LogEndReport` as a tagged field in a partition of AlterPartition. An end has the leader epoch in four
 /// bytes and the offset in eight, big endian. The log end is followed by a byte that is 1 for `isOverdue`
-/// or 2 for `hasWaited`, and by the covered ends. Release 0.5.0 ignores the last two.
+/// or 2 for `hasWaited`, and by the covered ends.
 extension LogEndField {
     /// A report has at most one covered end for each other replica.
     private static let coveredEndLimit = 64

@@ -44,7 +44,7 @@ package final class ReplicaReporter: @unchecked Sendable {
     private static let pauseMilliseconds: Int64 = 100
     /// The time that an accepted report gets to appear in this lane's metadata.
     private static let acceptedPause: Duration = .seconds(1)
-    /// Controllers of Kafka and of earlier releases refuse each shortfall, and log that.
+    /// Controllers of Kafka refuse each shortfall, and log that.
     private static let refusedPause: Duration = .seconds(10)
 
     init(_ core: LaneCore, _ controller: ControllerAccess) {

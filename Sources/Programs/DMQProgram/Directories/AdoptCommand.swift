@@ -21,7 +21,7 @@ enum AdoptCommand {
 
     private static let consequences = [
         "these records will not be repaired, and cannot be read while this node leads",
-        "other replicas keep theirs, unless the cluster has nodes of Kafka or of a release up to 0.5.0",
+        "other replicas keep theirs, unless the cluster has nodes of Kafka",
         "dmq topic trim deletes them on all replicas",
     ]
 

@@ -6,7 +6,7 @@ internal import NodeLinks
 internal import Transport
 
 /// What a process that may be a copy says to the cluster. The requests are DescribeCluster with tagged
-/// fields, which Kafka and earlier releases ignore.
+/// fields, which Kafka ignores.
 package enum CopyRequests {
     /// The time between two reports of a copy. Health names it until three are missing.
     static let reportMilliseconds: Int64 = 1_000

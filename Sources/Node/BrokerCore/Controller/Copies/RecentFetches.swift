@@ -5,7 +5,7 @@ internal import RaftController
 internal import RecordFormat
 internal import Settings
 
-/// Asks which nodes follow the metadata log. Kafka and earlier releases answer that too.
+/// Asks which nodes follow the metadata log. Kafka answers that too.
 enum RecentFetches {
     /// A node that runs fetches several times in this time.
     static func milliseconds(_ settings: SettingValues) -> Int64 {
