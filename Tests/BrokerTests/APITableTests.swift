@@ -16,7 +16,7 @@ extension APITable {
 /// What the API table declares. `AccessTests` has the answers to callers without permission.
 @Suite struct APITableTests {
     /// The permission for each API, as Kafka's documentation lists them. A new API needs a row.
-    private static let rules: [WireAPI: AccessRule] = [
+    private static let rules: [APIKey: AccessRule] = [
         .produce: .topic(.write), .fetch: .topic(.read).or(.cluster(.clusterAction)),
         .listOffsets: .topic(.describe), .metadata: .topic(.describe),
         .offsetCommit: .group(.read), .offsetFetch: .group(.describe), .offsetDelete: .group(.delete),

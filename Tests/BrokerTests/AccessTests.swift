@@ -70,7 +70,7 @@ extension TestNode {
         var allowed: BrokerClient
         var denied: BrokerClient
         var strange: BrokerClient
-        var answers: [WireAPI: String] = [:]
+        var answers: [APIKey: String] = [:]
         /// Authorization errors that the allowed host has seen.
         var refusals: [String] = []
 

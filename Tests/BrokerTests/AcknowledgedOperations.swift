@@ -10,7 +10,7 @@ import Testing
 struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     typealias Check = @Sendable (OperationContext) throws -> Void
 
-    let api: WireAPI
+    let api: APIKey
     /// Brings about what the operation needs.
     let prepare: @Sendable (OperationContext) throws -> Void
     /// Ends with the response that acknowledges the operation.
@@ -19,7 +19,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     var testDescription: String { "\(api)" }
 
     init(
-        _ api: WireAPI, prepare: @escaping @Sendable (OperationContext) throws -> Void = { _ in },
+        _ api: APIKey, prepare: @escaping @Sendable (OperationContext) throws -> Void = { _ in },
         perform: @escaping @Sendable (OperationContext) throws -> Check
     ) {
         self.api = api
@@ -42,7 +42,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     static let all = records + topics + groups + transactions + cluster + queues
 
     /// Reads, and requests whose effect ends with the connection, a member's session or the node.
-    static let changesNothing: Set<WireAPI> = [
+    static let changesNothing: Set<APIKey> = [
         .fetch, .listOffsets, .metadata, .offsetFetch, .findCoordinator, .joinGroup, .heartbeat, .leaveGroup,
         .shareGroupDescribe, .describeShareGroupOffsets, .readShareGroupStateSummary,
         .describeGroups, .listGroups, .apiVersions, .offsetForLeaderEpoch, .describeConfigs, .describeLogDirs,
@@ -65,7 +65,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
 
     /// Answered when their records are committed in the metadata log, as for `createTopics`; they need
     /// several nodes. The quorum's own requests have a simulation in RaftControllerTests.
-    static let metadataCommands: Set<WireAPI> = [
+    static let metadataCommands: Set<APIKey> = [
         .commitRemoteLog, .registerLosses,
         .alterUserScramCredentials, .electLeaders, .alterPartitionReassignments, .alterPartition,
         .assignReplicasToDirs, .balance, .manageMirror, .updateMirror,

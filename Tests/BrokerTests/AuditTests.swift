@@ -14,7 +14,7 @@ import Testing
 
 @Suite struct AuditTests {
     /// APIs with which no administrator changes anything. A new API is audited, or needs a place here.
-    private static let withoutChanges: Set<WireAPI> = [
+    private static let withoutChanges: Set<APIKey> = [
         // They only read.
         .fetch, .listOffsets, .offsetFetch, .findCoordinator, .describeGroups, .listGroups,
         .consumerGroupDescribe, .apiVersions, .offsetForLeaderEpoch, .describeTransactions, .listTransactions,
@@ -40,7 +40,7 @@ import Testing
     ]
 
     /// Changes that one intact node without SASL cannot make, with the file of the handler that audits them.
-    private static let beyondOneNode: [WireAPI: String] = [
+    private static let beyondOneNode: [APIKey: String] = [
         .electLeaders: "ElectionHandler", .addRaftVoter: "VoterHandlers", .removeRaftVoter: "VoterHandlers",
         .createDelegationToken: "DelegationTokenHandlers", .renewDelegationToken: "DelegationTokenHandlers",
         .expireDelegationToken: "DelegationTokenHandlers",
@@ -152,7 +152,7 @@ import Testing
         let client = try node.client()
         try client.metadata(["kept"])
         try changeGroups(client)
-        func namesTopic(_ key: WireAPI) -> [Bool] {
+        func namesTopic(_ key: APIKey) -> [Bool] {
             changes(node).filter { $0.contains("request=\"\(key) v") }.map { $0.contains("offsetsOf=kept") }
         }
         #expect(namesTopic(.offsetDelete) == [true])

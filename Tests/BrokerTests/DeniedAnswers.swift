@@ -8,7 +8,7 @@ private let registryDenial = """
 /// What Kafka answers to a caller without any permission (KafkaApis, ControllerApis, and `getErrorResponse`
 /// of the requests), for the newest version of each request in `SampleRequests` and as `summary` writes it.
 /// Nil: the API needs no permission.
-let deniedAnswers: [WireAPI: String?] = [
+let deniedAnswers: [APIKey: String?] = [
     // Without permission for the topic: 29, TOPIC_AUTHORIZATION_FAILED.
     .metadata: "BROKERS topics[errorCode=29 name=events]",
     .produce: "responses[topicID=ID partitionResponses[errorCode=29]]",

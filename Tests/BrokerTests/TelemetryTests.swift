@@ -102,9 +102,9 @@ struct TelemetryTests {
         let told = try client.ask(
             APIVersionsRequest(clientSoftwareName: "test", clientSoftwareVersion: "1"), version: 3)
         let keys = told.apiKeys.map(\.apiKey)
-        #expect(keys.contains(WireAPI.produce.rawValue))
-        #expect(!keys.contains(WireAPI.getTelemetrySubscriptions.rawValue))
-        #expect(!keys.contains(WireAPI.pushTelemetry.rawValue))
+        #expect(keys.contains(APIKey.produce.rawValue))
+        #expect(!keys.contains(APIKey.getTelemetrySubscriptions.rawValue))
+        #expect(!keys.contains(APIKey.pushTelemetry.rawValue))
         #expect(try client.subscribe("all", ["metrics": "*"]) == .none)
         #expect(try client.subscription().requestedMetrics == [])
     }

@@ -11,7 +11,7 @@ struct VersionTests {
     /// Asks, and reads the answers.
     private final class Asking: RequestVisitor {
         let client: BrokerClient
-        var seen: Set<WireAPI> = []
+        var seen: Set<APIKey> = []
 
         init(_ client: BrokerClient) { self.client = client }
 

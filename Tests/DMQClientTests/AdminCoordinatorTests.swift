@@ -12,8 +12,8 @@ struct AdminCoordinatorTests {
         #expect(broker.state.withLock { $0.counts[.deleteGroups] } == 21)
     }
 
-    @Test(arguments: [WireAPI.deleteGroups, .describeTransactions])
-    func `a call goes to the successor of a coordinator that has failed`(request: WireAPI) async throws {
+    @Test(arguments: [APIKey.deleteGroups, .describeTransactions])
+    func `a call goes to the successor of a coordinator that has failed`(request: APIKey) async throws {
         let hasFailed = Locked(false)
         let first = try FakeBroker { api, _ in
             if api == request { hasFailed.withLock { $0 = true } }

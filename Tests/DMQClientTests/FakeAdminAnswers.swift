@@ -7,7 +7,7 @@ struct FakeAdminAnswers {
 
     init(_ base: FakeAnswers) { self.base = base }
 
-    func answer(_ api: WireAPI) throws -> [UInt8] {
+    func answer(_ api: APIKey) throws -> [UInt8] {
         switch api {
         case .createTopics: return try create(base.decoded(CreateTopicsRequest.self))
         case .deleteTopics: return try delete(base.decoded(DeleteTopicsRequest.self))
@@ -34,7 +34,7 @@ struct FakeAdminAnswers {
         }
     }
 
-    private struct UnexpectedRequest: Error { let api: WireAPI }
+    private struct UnexpectedRequest: Error { let api: APIKey }
 
     private func create(_ request: CreateTopicsRequest) throws -> [UInt8] {
         let results = base.broker.state.withLock { state in

@@ -34,7 +34,7 @@ struct FakeAnswers {
     }
 
     /// The frame of the answer with its length; nil where there is none.
-    mutating func answer(_ api: WireAPI) throws -> [UInt8]? {
+    mutating func answer(_ api: APIKey) throws -> [UInt8]? {
         switch api {
         case .apiVersions: return try versions()
         case .metadata: return try metadata(decode(MetadataRequest.self))
@@ -329,7 +329,7 @@ struct FakeAnswers {
 
 /// The versions that are generated for an API.
 enum MessageVersions {
-    static func of(_ api: WireAPI) -> ClosedRange<Int16> {
+    static func of(_ api: APIKey) -> ClosedRange<Int16> {
         switch api {
         case .produce: 3...ProduceRequest.versions.upperBound
         case .fetch: 4...FetchRequest.versions.upperBound

@@ -48,7 +48,7 @@ final class FakeBroker: @unchecked Sendable {
         var group = FakeGroupAnswers.Group()
         var nextProducerID: Int64 = 1000
         /// Requests that came, by API.
-        var counts: [WireAPI: Int] = [:]
+        var counts: [APIKey: Int] = [:]
         var fetchVersions: Set<Int16> = []
         var incrementalFetches = 0
         var sessions: [Int32: Int32] = [:]
@@ -56,7 +56,7 @@ final class FakeBroker: @unchecked Sendable {
         var sessionPartitions: [Int32: [TopicPartition: Int64]] = [:]
         /// The leader epoch with which each partition was last fetched.
         var fetchEpochs: [TopicPartition: LeaderEpoch] = [:]
-        var maximumVersions: [WireAPI: Int16] = [:]
+        var maximumVersions: [APIKey: Int16] = [:]
         /// Ports of the brokers, by ID.
         var brokers: [Int32: UInt16] = [:]
         /// The leader of all partitions; -1: none.
@@ -95,12 +95,12 @@ final class FakeBroker: @unchecked Sendable {
     private let lanes: LaneGroup
     private let listener: Listener
     /// Asked about every request: its API and how many of that API came before.
-    private let script: @Sendable (WireAPI, Int) -> Fault?
+    private let script: @Sendable (APIKey, Int) -> Fault?
 
     /// What only a leader answers.
-    static let ledAPIs: Set<WireAPI> = [.produce, .fetch, .listOffsets]
+    static let ledAPIs: Set<APIKey> = [.produce, .fetch, .listOffsets]
 
-    static let served: [WireAPI] = [
+    static let served: [APIKey] = [
         .produce, .fetch, .listOffsets, .metadata, .apiVersions, .createTopics, .deleteTopics, .deleteRecords,
         .initProducerID, .describeConfigs, .incrementalAlterConfigs, .createPartitions, .describeCluster,
         .describeLogDirs, .findCoordinator, .joinGroup, .syncGroup, .heartbeat, .leaveGroup, .offsetCommit,
@@ -114,9 +114,9 @@ final class FakeBroker: @unchecked Sendable {
 
     /// - Parameter cluster: a broker of whose cluster this one is.
     init(
-        topics: [String: Int] = [:], maximumVersions: [WireAPI: Int16] = [:], nodeID: Int32 = 1,
+        topics: [String: Int] = [:], maximumVersions: [APIKey: Int16] = [:], nodeID: Int32 = 1,
         cluster: FakeBroker? = nil,
-        _ script: @escaping @Sendable (WireAPI, Int) -> Fault? = { _, _ in nil }
+        _ script: @escaping @Sendable (APIKey, Int) -> Fault? = { _, _ in nil }
     ) throws {
         self.script = script
         self.nodeID = nodeID
@@ -175,7 +175,7 @@ final class FakeBroker: @unchecked Sendable {
     func release() { state.withLock { $0.isHolding = false } }
 
     /// What has come for an API, and what is to be done wrong with this request.
-    func count(_ api: WireAPI) -> Fault? {
+    func count(_ api: APIKey) -> Fault? {
         let before = state.withLock { state in
             defer { state.counts[api, default: 0] += 1 }
             return state.counts[api] ?? 0
@@ -185,7 +185,7 @@ final class FakeBroker: @unchecked Sendable {
 
     /// Counts a request that comes while the client is to be quiet. The time that the next answer asks for
     /// counts from here, a little earlier than for the client.
-    func noteArrival(of api: WireAPI) {
+    func noteArrival(of api: APIKey) {
         let now = SystemClock().monotonicNanoseconds()
         state.withLock { state in
             if now < state.quietUntil { state.earlyRequests += 1 }

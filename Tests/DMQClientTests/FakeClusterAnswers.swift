@@ -8,7 +8,7 @@ struct FakeClusterAnswers {
     init(_ base: FakeAnswers) { self.base = base }
 
     /// Nil for other APIs.
-    func answer(_ api: WireAPI) throws -> [UInt8]? {
+    func answer(_ api: APIKey) throws -> [UInt8]? {
         switch api {
         case .electLeaders:
             return try base.encoded(

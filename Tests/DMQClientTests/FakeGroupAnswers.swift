@@ -24,7 +24,7 @@ struct FakeGroupAnswers {
     private var version: Int16 { base.frame.header.apiVersion }
 
     /// Nil for other APIs.
-    func answer(_ api: WireAPI) throws -> [UInt8]? {
+    func answer(_ api: APIKey) throws -> [UInt8]? {
         switch api {
         case .findCoordinator:
             return try base.encoded(
@@ -166,7 +166,7 @@ struct FakeGroupAnswers {
 
     // MARK: Transactions
 
-    private func transactionAnswer(_ api: WireAPI) throws -> [UInt8]? {
+    private func transactionAnswer(_ api: APIKey) throws -> [UInt8]? {
         switch api {
         case .addPartitionsToTxn: return try base.encoded(AddPartitionsToTxnResponse())
         case .endTxn: return try base.encoded(EndTxnResponse(errorCode: base.refusal ?? .none))

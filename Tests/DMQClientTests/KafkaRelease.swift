@@ -9,7 +9,7 @@ enum KafkaRelease: Int, CaseIterable, CustomTestStringConvertible {
     var testDescription: String { ["2.1", "2.8", "3.0", "3.9"][rawValue] }
 
     /// -1 stands for an API that the release does not have.
-    private static let table: [(WireAPI, [Int16])] = [
+    private static let table: [(APIKey, [Int16])] = [
         (.produce, [7, 9, 9, 11]),
         (.fetch, [10, 12, 12, 17]),
         (.listOffsets, [4, 6, 7, 9]),
@@ -54,7 +54,7 @@ enum KafkaRelease: Int, CaseIterable, CustomTestStringConvertible {
         (.removeRaftVoter, [-1, -1, -1, 0]),
     ]
 
-    var versions: [WireAPI: Int16] {
+    var versions: [APIKey: Int16] {
         Dictionary(uniqueKeysWithValues: Self.table.map { ($0, $1[rawValue]) })
     }
 }

@@ -180,7 +180,7 @@ struct AdminCall: CustomTestStringConvertible, Sendable {
 
 @Suite("Brokers of Kafka 2.1, 2.8, 3.0 and 3.9")
 struct KafkaReleaseTests {
-    private func broker(_ versions: [WireAPI: Int16]) throws -> FakeBroker {
+    private func broker(_ versions: [APIKey: Int16]) throws -> FakeBroker {
         let broker = try FakeBroker(topics: ["t": 1], maximumVersions: versions)
         broker.state.withLock { state in
             state.settings["t"] = ["a": "1", "b": "2"]

@@ -18,7 +18,7 @@ struct TruncationTests {
         }
     }
 
-    private func broker(maximumVersions: [WireAPI: Int16] = [:]) throws -> FakeBroker {
+    private func broker(maximumVersions: [APIKey: Int16] = [:]) throws -> FakeBroker {
         let broker = try FakeBroker(topics: ["t": 1], maximumVersions: maximumVersions)
         for batch in try batches("a", "b", "c") { try broker.append("t", 0, batch) }
         return broker

@@ -13,7 +13,7 @@ struct UncertainWriteTests {
     ]
 
     /// A broker with topic `t` whose first requests of an API have these faults.
-    private func broker(_ failing: WireAPI = .produce, _ faults: [Fault]) throws -> FakeBroker {
+    private func broker(_ failing: APIKey = .produce, _ faults: [Fault]) throws -> FakeBroker {
         try FakeBroker(topics: ["t": 1]) { api, number in
             api == failing && number < faults.count ? faults[number] : nil
         }

@@ -14,7 +14,7 @@ let messageFuzzers = [
         try checkRewrite(type, Array(input.dropFirst(3)), version: version, from: 0)
     },
     Fuzzer(name: "response-header", seeds: { [[0, 0, 0, 7, 0], [0, 0, 0, 7, 1, 5, 1, 9]] }) { input in
-        for key in WireAPI.allCases {
+        for key in APIKey.allCases {
             let header = try ResponseHeader(
                 parsing: input.span.bytes, apiKey: key, version: key.versions.upperBound)
             guard header.bodyPosition <= input.count else {

@@ -75,7 +75,7 @@ struct CrossImplementationTests {
             let lead: Int16 = Self.newerThanKio.contains { name.hasPrefix($0) } ? 1 : 0
             #expect(versions.keys.compactMap { Int16($0) }.max() == ours.versions.upperBound - lead)
         }
-        let lacking: [WireAPI] = [
+        let lacking: [APIKey] = [
             .coordinate, .balance, .reportLoad, .unregisterController, .manageMirror, .updateMirror,
             .mirrorProgress, .registerLosses, .commitRemoteLog, .scrub, .setAside, .readReplica,
             .schemaRegistry, .readSchemas,

@@ -32,17 +32,7 @@ struct GeneratorTests {
             #expect("\(request.name)" == request.apiKey.name + "Request")
             #expect(request.firstFlexibleVersion == request.apiKey.firstFlexibleVersion)
         }
-        #expect(MessageCatalog.requests.map { $0.apiKey } == WireAPI.allCases)
-    }
-
-    @Test("each key that users of the client know is reported for the API of the same name")
-    func reportedKeys() throws {
-        for key in APIKey.allCases {
-            let api = try #require(WireAPI(rawValue: key.rawValue))
-            #expect(api.reportedKey == key)
-            #expect("\(api)" == "\(key)")
-            #expect(api.name == key.name)
-        }
+        #expect(MessageCatalog.requests.map { $0.apiKey } == APIKey.allCases)
     }
 
     private static let head = "# Tries.\napi Try 1\n\nrequest 0-3 flexible 2+\n"

@@ -73,7 +73,7 @@ private let filesWithPackageMembers = [
     "Admin+Subscriptions.swift", "DeadLetter.swift", "RedriveProgress.swift", "ShareConsumer.swift",
     "DeadLetterProtocol.swift",
     // The client exposes these types, but not all their members.
-    "APIKey.swift", "Record.swift", "ShareProtocol.swift", "SaslLogin.swift", "SaslServer.swift",
+    "Record.swift", "ShareProtocol.swift", "SaslLogin.swift", "SaslServer.swift",
 ]
 
 let bannedCalls: [BannedCall] = [

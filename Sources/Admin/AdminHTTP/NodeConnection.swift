@@ -13,7 +13,7 @@ final class NodeConnection {
     /// No more can be asked here.
     private(set) var hasFailed = false
     /// The API of the last request.
-    private(set) var lastKey: WireAPI?
+    private(set) var lastKey: APIKey?
     /// When the user has to authenticate again, in nanoseconds of the monotonic clock.
     var sessionEnd = UInt64.max
     /// From this time on, the next HTTP request checks the user's credentials again.
@@ -52,7 +52,7 @@ final class NodeConnection {
     }
 
     /// Gives up the connection, whose request has no response.
-    private func fail(_ key: WireAPI, _ errno: Errno) -> RequestRefusal {
+    private func fail(_ key: APIKey, _ errno: Errno) -> RequestRefusal {
         hasFailed = true
         if errno == .wouldBlock {
             return .unanswered(

@@ -98,7 +98,7 @@ extension RequestRefusal {
     func has(_ error: ErrorCode) -> Bool { code == error.name.lowercased() }
 
     /// A request was sent, and its response has not come.
-    static func unanswered(_ key: WireAPI, _ message: String, hint: String) -> RequestRefusal {
+    static func unanswered(_ key: APIKey, _ message: String, hint: String) -> RequestRefusal {
         let refusal = unavailable(message, hint: hint)
         return key == .produce ? refusal.afterAppend : refusal
     }

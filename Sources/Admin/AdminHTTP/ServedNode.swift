@@ -25,7 +25,7 @@ public protocol ServedNode: AnyObject, Sendable {
     func needsLogin(listener: String) -> Bool
     func takesPasswords(listener: String) -> Bool
     func passwordMechanism(of user: String, listener: String) -> SaslMechanism?
-    func explainDenial(of key: WireAPI, to user: String, on type: ResourceType, _ resource: String) -> String
+    func explainDenial(of key: APIKey, to user: String, on type: ResourceType, _ resource: String) -> String
 
     // MARK: Requests
 

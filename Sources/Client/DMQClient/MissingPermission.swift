@@ -53,7 +53,7 @@ public enum MissingPermission {
             .consumerGroupDescribe, .listGroups, .describeACLs, .describeLogDirs, .describeQuorum,
             .describeCluster, .listPartitionReassignments, .describeUserScramCredentials,
             .describeTransactions,
-            .listTransactions, .describeTopicPartitions, .describeTraffic:
+            .listTransactions, .describeTopicPartitions, .describeTraffic, .describeClients:
             .describe
         default: nil
         }

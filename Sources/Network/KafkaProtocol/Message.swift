@@ -24,7 +24,7 @@ public protocol Message: WireStructure {
 
 /// The body of a request.
 public protocol RequestMessage: Message {
-    static var apiKey: WireAPI { get }
+    static var apiKey: APIKey { get }
     associatedtype Response: ResponseMessage
 
     /// The response that rejects the whole request with an error. Nil if the schema does not say how the
@@ -39,7 +39,7 @@ extension RequestMessage {
 
 /// The body of a response.
 public protocol ResponseMessage: Message {
-    static var apiKey: WireAPI { get }
+    static var apiKey: APIKey { get }
     /// How long the client must pause because it has exceeded a quota (KIP-219); 0 if the message has no
     /// such field.
     var throttleTimeMilliseconds: Int32 { get }

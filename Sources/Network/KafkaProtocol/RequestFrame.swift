@@ -38,7 +38,7 @@ public struct RequestFrame: Hashable, Sendable {
     }
 
     /// The API, nil when the key belongs to none.
-    public var apiKey: WireAPI? { header.apiKey }
+    public var apiKey: APIKey? { header.apiKey }
 
     /// Reads the body.
     ///

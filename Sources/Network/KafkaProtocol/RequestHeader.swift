@@ -26,7 +26,7 @@ public struct RequestHeader: Hashable, Sendable {
     /// What the client calls itself; not to be trusted.
     public var clientID: String?
 
-    public init(apiKey: WireAPI, apiVersion: Int16, correlationID: Int32, clientID: String?) {
+    public init(apiKey: APIKey, apiVersion: Int16, correlationID: Int32, clientID: String?) {
         rawAPIKey = apiKey.rawValue
         self.apiVersion = apiVersion
         self.correlationID = correlationID
@@ -34,13 +34,13 @@ public struct RequestHeader: Hashable, Sendable {
     }
 
     /// The API, nil when the key belongs to none.
-    public var apiKey: WireAPI? { WireAPI(rawValue: rawAPIKey) }
+    public var apiKey: APIKey? { APIKey(rawValue: rawAPIKey) }
 
     /// The fewest bytes that a header takes: key, version, correlation ID.
     public static let minimumByteCount = 8
 }
 
-extension WireAPI {
+extension APIKey {
     /// The version of the header before a request of this API.
     public func requestHeaderVersion(_ version: Int16) -> Int16 { version >= firstFlexibleVersion ? 2 : 1 }
 
@@ -63,7 +63,7 @@ public struct ResponseHeader: Hashable, Sendable {
     ///   - frame: a frame without its length.
     ///   - apiKey: the API of the request that it answers, which the client finds by the correlation ID.
     ///   - version: the version of that request.
-    public init(parsing frame: RawSpan, apiKey: WireAPI, version: Int16) throws(ProtocolError) {
+    public init(parsing frame: RawSpan, apiKey: APIKey, version: Int16) throws(ProtocolError) {
         let headerVersion = apiKey.responseHeaderVersion(version)
         var reader = try MessageReader(header: "ResponseHeader", frame, version: headerVersion)
         correlationID = try reader.int32("correlationID")

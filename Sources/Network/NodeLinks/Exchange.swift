@@ -12,7 +12,7 @@ public import Transport
 open class Exchange: TimerHandler {
     enum State { case waiting, inFlight, done }
 
-    public let api: WireAPI
+    public let api: APIKey
     /// The versions that this client supports.
     public let ours: ClosedRange<Int16>
     /// The time-out. It begins again with each part of a response, see `LinkConfiguration.hasFixedTimeOuts`.
@@ -29,7 +29,7 @@ open class Exchange: TimerHandler {
     weak var connection: NodeLink?
 
     public init(
-        _ api: WireAPI, _ ours: ClosedRange<Int16>, milliseconds: Int64, sent: (() -> Void)? = nil
+        _ api: APIKey, _ ours: ClosedRange<Int16>, milliseconds: Int64, sent: (() -> Void)? = nil
     ) {
         self.api = api
         self.ours = ours
@@ -57,7 +57,7 @@ open class Exchange: TimerHandler {
 
     /// Fails the exchange because its response cannot be read.
     public final func failToDecode(_ reason: any Error, from node: String) {
-        let error = LinkError.malformed(node: node, api: api.reportedKey, reason: "\(reason)")
+        let error = LinkError.malformed(node: node, api: api, reason: "\(reason)")
         fail(connection?.noting(error, of: api) ?? error)
     }
 

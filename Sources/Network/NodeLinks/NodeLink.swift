@@ -108,7 +108,7 @@ public final class NodeLink: RPCChannelDelegate {
     public var isThrottled: Bool { throttle.end > lane.now }
 
     /// The newest version of an API that both sides support; nil if there is none, or before ApiVersions.
-    public func version(_ api: WireAPI, _ ours: ClosedRange<Int16>) -> Int16? {
+    public func version(_ api: APIKey, _ ours: ClosedRange<Int16>) -> Int16? {
         guard let theirs = versions[api], theirs.overlaps(ours) else { return nil }
         return min(ours.upperBound, theirs.upperBound)
     }
@@ -150,7 +150,7 @@ public final class NodeLink: RPCChannelDelegate {
         if state == .closed { return exchange.fail(.closed) }
         if waiting.count >= Self.waitingLimit {
             return exchange.fail(
-                .malformed(node: name, api: exchange.api.reportedKey, reason: "too many requests wait"))
+                .malformed(node: name, api: exchange.api, reason: "too many requests wait"))
         }
         exchange.startTimer(on: lane)
         // Waiting requests go first. The completion of a request without a response (acks=0) may send the
@@ -166,7 +166,7 @@ public final class NodeLink: RPCChannelDelegate {
         guard let version = version(exchange.api, exchange.ours) else {
             let api = exchange.api
             let error = LinkError.unsupportedAPI(
-                node: name, api: api.reportedKey, ours: exchange.ours, theirs: versions[api])
+                node: name, api: api, ours: exchange.ours, theirs: versions[api])
             return finish(exchange) { $0.fail(self.noting(error, of: api)) }
         }
         put(exchange, version: version)
@@ -192,7 +192,7 @@ public final class NodeLink: RPCChannelDelegate {
             return finish(exchange) {
                 $0.fail(
                     self.noting(
-                        .malformed(node: self.name, api: $0.api.reportedKey, reason: "\(error)"), of: $0.api))
+                        .malformed(node: self.name, api: $0.api, reason: "\(error)"), of: $0.api))
             }
         }
         let payload = exchange.payload(of: writer, lane)
@@ -225,7 +225,7 @@ public final class NodeLink: RPCChannelDelegate {
             }
         }
         let error = LinkError.timedOut(
-            node: name, api: exchange.api.reportedKey, milliseconds: exchange.milliseconds)
+            node: name, api: exchange.api, milliseconds: exchange.milliseconds)
         let wasInFlight = exchange.state == .inFlight
         inFlight.removeAll { $0 === exchange }
         finish(exchange) { $0.fail(error) }
@@ -299,7 +299,7 @@ public final class NodeLink: RPCChannelDelegate {
 
     private func learn(_ response: APIVersionsResponse, askedIn version: Int16) {
         if response.errorCode == .unsupportedVersion && version > 0 {
-            let own = response.apiKeys.first { $0.apiKey == WireAPI.apiVersions.rawValue }
+            let own = response.apiKeys.first { $0.apiKey == APIKey.apiVersions.rawValue }
             return negotiate(version: min(own?.maxVersion ?? 0, version - 1))
         }
         if response.errorCode != .none { return drop("ApiVersions failed with \(response.errorCode.name)") }
@@ -421,7 +421,7 @@ public final class NodeLink: RPCChannelDelegate {
         }
         for exchange in open {
             finish(exchange) {
-                $0.fail(.disconnected(node: self.name, api: $0.api.reportedKey, reason: reason))
+                $0.fail(.disconnected(node: self.name, api: $0.api, reason: reason))
             }
         }
         if wasOpening && state == .idle && !waiting.isEmpty { return self.open() }

@@ -10,7 +10,7 @@ public struct PeerVersions: Equatable, Sendable {
 
     public init(_ response: APIVersionsResponse) {
         // ApiVersions does not list dmq's own API. Other brokers close the connection when it is used.
-        ranges[WireAPI.coordinate.rawValue] = 0...0
+        ranges[APIKey.coordinate.rawValue] = 0...0
         for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
             ranges[entry.apiKey] = entry.minVersion...entry.maxVersion
         }
@@ -21,7 +21,7 @@ public struct PeerVersions: Equatable, Sendable {
     var isEmpty: Bool { ranges.isEmpty }
 
     /// Nil if the node does not serve the API.
-    public subscript(api: WireAPI) -> ClosedRange<Int16>? { ranges[api.rawValue] }
+    public subscript(api: APIKey) -> ClosedRange<Int16>? { ranges[api.rawValue] }
 
     /// Whether the listener is that of one of Kafka's controllers. Each listener of every dmq release lists
     /// the APIs of both roles.

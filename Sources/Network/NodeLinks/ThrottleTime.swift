@@ -10,7 +10,7 @@ struct ThrottleTime {
     /// The first version of each API in which the client has to wait. In older versions the broker delays the
     /// response itself and only reports the delay. APIs that are missing here are newer than KIP-219, or have
     /// no throttle time.
-    private static let firstVersions: [WireAPI: Int16] = [
+    private static let firstVersions: [APIKey: Int16] = [
         .produce: 6, .fetch: 8, .listOffsets: 3, .metadata: 6, .offsetCommit: 4, .offsetFetch: 4,
         .findCoordinator: 2, .joinGroup: 3, .heartbeat: 2, .leaveGroup: 2, .syncGroup: 2, .describeGroups: 2,
         .listGroups: 2, .apiVersions: 2, .createTopics: 3, .deleteTopics: 2, .deleteRecords: 1,

@@ -31,7 +31,7 @@ final class VersionExchange: Exchange {
                     try APIVersionsResponse(
                         decoding: frame.bytes, version: isRefusal ? 0 : version, from: position)))
         } catch {
-            completion(.failure(.malformed(node: node, api: api.reportedKey, reason: "\(error)")))
+            completion(.failure(.malformed(node: node, api: api, reason: "\(error)")))
         }
     }
 

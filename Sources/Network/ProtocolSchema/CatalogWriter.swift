@@ -2,7 +2,7 @@ internal import Base
 
 /// Writes what lists all messages: the enumeration of APIs and the catalogue of types.
 extension SwiftWriter {
-    /// `WireAPI`: name, number and versions of every API.
+    /// `APIKey`: name, number and versions of every API.
     public static func apiKeys(for schemas: [Schema]) -> String {
         let apis = schemas.filter { $0.kind == .api }.sorted { $0.key ?? 0 < $1.key ?? 0 }
         var writer = SwiftWriter()
@@ -11,11 +11,11 @@ extension SwiftWriter {
         writer.add("// long because its tables have a line for each key up to the greatest.")
         writer.add("")
         writer.comment("The APIs of Kafka's protocol. The raw value is what stands in request headers.")
-        writer.block("public enum WireAPI: Int16, Hashable, Sendable, CaseIterable") { writer in
+        writer.block("public enum APIKey: Int16, Hashable, Sendable, CaseIterable") { writer in
             for api in apis { writer.add("case \(caseName(api)) = \(api.key ?? 0)") }
         }
         writer.add("")
-        writer.block("extension WireAPI") { writer in
+        writer.block("extension APIKey") { writer in
             writer.comment("Kafka's name for it, such as \"Produce\".")
             writer.table("name", "String", apis) { "\"\($0.name)\"" }
             writer.add("")

@@ -20,7 +20,7 @@ public enum GeneratedFiles {
             schemas.append(schema)
             result["\(path.dropLast(".schema".count)).swift"] = try SwiftWriter.file(for: schema)
         }
-        result["WireAPI.swift"] = SwiftWriter.apiKeys(for: schemas)
+        result["APIKey.swift"] = SwiftWriter.apiKeys(for: schemas)
         result["MessageCatalog.swift"] = SwiftWriter.catalog(for: schemas)
         result["ExtensionFields.swift"] = try SwiftWriter.extensionFields(for: schemas)
         return result

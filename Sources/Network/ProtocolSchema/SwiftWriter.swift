@@ -135,10 +135,10 @@ public struct SwiftWriter {
         add("public static let firstFlexibleVersion: Int16 = \(flexible)")
         switch message.kind {
         case .request:
-            add("public static let apiKey = WireAPI.\(SwiftNames.property(lowered(schema.name)))")
+            add("public static let apiKey = APIKey.\(SwiftNames.property(lowered(schema.name)))")
             add("/// What answers it.")
             add("public typealias Response = \(SwiftNames.type(schema.name + "Response"))")
-        case .response: add("public static let apiKey = WireAPI.\(SwiftNames.property(lowered(schema.name)))")
+        case .response: add("public static let apiKey = APIKey.\(SwiftNames.property(lowered(schema.name)))")
         case .data:
             if let key = schema.key { add("public static let recordKey: Int16 = \(key)") }
         }

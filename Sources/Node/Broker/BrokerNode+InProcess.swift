@@ -66,7 +66,7 @@ extension BrokerNode {
 
     /// Explains why a request was denied on a resource, for responses that have no message. Describe stands
     /// in for APIs that need no permission but to disclose details.
-    public func explainDenial(of key: WireAPI, to user: String, on type: ResourceType, _ resource: String)
+    public func explainDenial(of key: APIKey, to user: String, on type: ResourceType, _ resource: String)
         -> String
     {
         let permissions = lanes.apis[key.rawValue]?.access.alternatives ?? []

@@ -76,7 +76,7 @@ extension NodeMetrics {
         let counts = total
         var sendTimes = lanes.first?.sendTimes
         for lane in lanes.dropFirst() { sendTimes?.merge(lane.sendTimes) }
-        let apis = WireAPI.allCases.map { (key: $0, row: Int($0.rawValue)) }
+        let apis = APIKey.allCases.map { (key: $0, row: Int($0.rawValue)) }
 
         writer.begin(
             MetricFamily(
@@ -104,7 +104,7 @@ extension NodeMetrics {
             counts.errors.sorted { ($0.key.api, $0.key.code.rawValue) < ($1.key.api, $1.key.code.rawValue) },
             {
                 [
-                    ("api", WireAPI(rawValue: Int16($0.key.api))?.name ?? "unknown"),
+                    ("api", APIKey(rawValue: Int16($0.key.api))?.name ?? "unknown"),
                     ("code", $0.key.code.name),
                 ]
             }

@@ -38,7 +38,7 @@ package final class RefusalWatch: LaneService {
         core.lane.now < time.adding(milliseconds: Self.memoryMilliseconds)
     }
 
-    private static func sizeSetting(of api: WireAPI?) -> String {
+    private static func sizeSetting(of api: APIKey?) -> String {
         switch api {
         case .consumerGroupHeartbeat: "group.consumer.max.size"
         case .shareGroupHeartbeat: "group.share.max.size"

@@ -67,7 +67,7 @@ package final class HistoryService: LaneService, HistoryHook, TimerHandler {
         sample.recordsIn = Int64(total.recordsIn &- traffic.recordsIn)
         sample.recordsOut = Int64(total.recordsOut &- traffic.recordsOut)
         traffic = total
-        let counts = core.metrics.counts.requests[Int(WireAPI.produce.rawValue)].counts
+        let counts = core.metrics.counts.requests[Int(APIKey.produce.rawValue)].counts
         for bucket in counts.indices {
             sample.produceCounts[bucket] = Int64(counts[bucket] &- produceCounts[bucket])
         }

@@ -135,7 +135,7 @@ final class SourceCluster {
     }
 
     /// Whether a broker that has answered before serves one of these versions.
-    func supports(_ api: WireAPI, _ versions: ClosedRange<Int16>, at node: Int32) -> Bool {
+    func supports(_ api: APIKey, _ versions: ClosedRange<Int16>, at node: Int32) -> Bool {
         link(to: node, isFetch: false)?.version(api, versions) != nil
     }
 

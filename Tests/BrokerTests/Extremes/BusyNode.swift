@@ -85,7 +85,7 @@ final class BusyNode {
     // MARK: Requests
 
     /// The newest version that the node serves.
-    static func newest(_ key: WireAPI) -> Int16 { APITable.api(key.rawValue)?.versions.upperBound ?? 0 }
+    static func newest(_ key: APIKey) -> Int16 { APITable.api(key.rawValue)?.versions.upperBound ?? 0 }
 
     @discardableResult
     func ask<Body: RequestMessage>(_ request: Body, version: Int16? = nil) throws -> Body.Response {

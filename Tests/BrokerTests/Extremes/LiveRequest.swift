@@ -8,7 +8,7 @@ import SimulationKit
 /// A request that a `BusyNode` accepts, so that a changed field gets past the checks of the others. `make`
 /// creates the group, transaction or session that it refers to.
 struct LiveRequest {
-    let key: WireAPI
+    let key: APIKey
     let name: String
     let versions: [Int16]
     /// Whether the response to the unchanged request must be free of errors.

@@ -35,7 +35,7 @@ struct RequestFieldTests {
     // MARK: Requests
 
     private final class Samples: RequestVisitor {
-        var byKey: [WireAPI: [Int16: any RequestMessage]] = [:]
+        var byKey: [APIKey: [Int16: any RequestMessage]] = [:]
 
         init(topicID: TopicID) throws { try SampleRequests(topicID: topicID).forEach(self) }
 

@@ -37,7 +37,7 @@ struct SettingBoundTests {
 
     /// Writes, reads, replicates, joins groups, commits, ends a transaction, logs in and pushes metrics.
     private static func sendTraffic(to node: BusyNode) {
-        let keys: Set<WireAPI> = [
+        let keys: Set<APIKey> = [
             .produce, .fetch, .heartbeat, .offsetCommit, .consumerGroupHeartbeat, .endTxn, .txnOffsetCommit,
             .createTopics, .createDelegationToken, .pushTelemetry,
         ]

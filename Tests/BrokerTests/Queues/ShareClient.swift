@@ -125,7 +125,7 @@ final class ShareClient {
 extension AcknowledgedOperation {
     /// An operation on a queue of three records that begins at offset 1.
     private static func queue(
-        _ api: WireAPI, startOffset: Int64 = 1, members: Int = 0, leaderEpoch: Int32? = nil,
+        _ api: APIKey, startOffset: Int64 = 1, members: Int = 0, leaderEpoch: Int32? = nil,
         _ perform: @escaping @Sendable (ShareClient) throws -> Void
     ) -> AcknowledgedOperation {
         AcknowledgedOperation(api) { context in

@@ -7,7 +7,7 @@ enum LateRequest {
     /// May arrive a second time: sequence numbers, producer epochs and generations tell what was done before.
     /// A late commit of offsets is left out. It overwrites newer ones, in Kafka too, so clients wait for the
     /// answer before they commit again.
-    private static let repeated: [WireAPI] = [
+    private static let repeated: [APIKey] = [
         .produce, .initProducerID, .addPartitionsToTxn, .endTxn, .joinGroup, .syncGroup, .heartbeat,
     ]
 
@@ -24,13 +24,13 @@ enum LateRequest {
 
     /// With version 1 of transactions a producer keeps its epoch, and a late EndTxn ends the transaction that
     /// it has begun since. That is so in Kafka, and the reason for version 2 (KIP-890).
-    private static func endsNextTransaction(_ frame: (key: WireAPI, version: Int16)) -> Bool {
+    private static func endsNextTransaction(_ frame: (key: APIKey, version: Int16)) -> Bool {
         frame.key == .endTxn && frame.version < 5
     }
 
     private static func frame(
         _ bytes: [UInt8], _ connection: SimulatedConnection
-    ) -> (key: WireAPI, version: Int16)? {
+    ) -> (key: APIKey, version: Int16)? {
         let prefix = MessageWriter.lengthPrefixByteCount
         guard connection.hosts[0] > 100, bytes.count > prefix,
             bytes.prefix(prefix).reduce(0, { $0 << 8 | Int($1) }) == bytes.count - prefix

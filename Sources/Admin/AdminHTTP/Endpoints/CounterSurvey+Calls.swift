@@ -24,7 +24,7 @@ extension CounterSurvey {
         }
     }
 
-    private static func begin(_ api: WireAPI, _ call: Call) throws(RequestRefusal) -> Self {
+    private static func begin(_ api: APIKey, _ call: Call) throws(RequestRefusal) -> Self {
         let brokers = try ClusterEndpoints.describe(call).brokers.map {
             Broker(id: $0.brokerID, rack: $0.rack, isFenced: $0.isFenced)
         }

@@ -37,7 +37,7 @@ enum APIVersionsTool {
 
     private static func line(_ api: APIVersionsResponse.APIVersion) -> String {
         let range = (api.minVersion == api.maxVersion ? "" : "\(api.minVersion) to ") + "\(api.maxVersion)"
-        guard let key = WireAPI(rawValue: api.apiKey) else { return "\tUNKNOWN(\(api.apiKey)): \(range)" }
+        guard let key = APIKey(rawValue: api.apiKey) else { return "\tUNKNOWN(\(api.apiKey)): \(range)" }
         let newest = min(key.versions.upperBound, api.maxVersion)
         var use = "usable: \(newest)"
         if newest < api.minVersion { use = "unusable: node too new" }

@@ -6,26 +6,22 @@ extension Admin {
     @_spi(Commands) public func describeTraffic(
         atBrokers ids: [Int32]
     ) async -> [(broker: Int32, answer: Result<DescribeTrafficResponse, ClientError>)] {
-        await askBriefly(ids, DescribeTrafficRequest(), as: .describeTraffic) {
-            ($0.errorCode, $0.errorMessage)
-        }
+        await askBriefly(ids, DescribeTrafficRequest()) { ($0.errorCode, $0.errorMessage) }
     }
 
     /// What the clients of each of the brokers have sent and received since its start.
     @_spi(Commands) public func describeClients(
         atBrokers ids: [Int32]
     ) async -> [(broker: Int32, answer: Result<DescribeClientsResponse, ClientError>)] {
-        // Errors cannot name this API, and DescribeCluster needs the same permission.
-        await askBriefly(ids, DescribeClientsRequest(), as: .describeCluster) {
-            ($0.errorCode, $0.errorMessage)
-        }
+        await askBriefly(ids, DescribeClientsRequest()) { ($0.errorCode, $0.errorMessage) }
     }
 
     /// Brokers answer from memory, so one that hangs need not get the whole time-out.
     private func askBriefly<Request: RequestMessage>(
-        _ ids: [Int32], _ request: Request, as api: APIKey,
+        _ ids: [Int32], _ request: Request,
         error: @escaping @Sendable (Request.Response) -> (code: ErrorCode, message: String?)
     ) async -> [(broker: Int32, answer: Result<Request.Response, ClientError>)] {
+        let api = Request.apiKey
         let brief = within(milliseconds: 2 * client.configuration.unavailableMilliseconds)
         return await brief.askEach(ids) { (admin, broker) throws(ClientError) in
             try await admin.ask(

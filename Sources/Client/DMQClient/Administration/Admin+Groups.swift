@@ -97,7 +97,7 @@ extension Admin {
             request, to: .coordinator(of: .group(group), asking: preferredBroker), versions: versions,
             adapt: adapt,
             refusal: { response, broker in
-                Self.failure(Request.apiKey.reportedKey, broker, "group \(group)", code(response), nil)
+                Self.failure(Request.apiKey, broker, "group \(group)", code(response), nil)
             }, read)
     }
 

@@ -27,7 +27,7 @@ extension Admin {
         try await ask(
             request, to: choice, versions: versions,
             refusal: { response, broker in
-                Self.failure(Request.apiKey.reportedKey, broker, "the cluster", errorCode(response), nil)
+                Self.failure(Request.apiKey, broker, "the cluster", errorCode(response), nil)
             }, { response, _ in response })
     }
 }

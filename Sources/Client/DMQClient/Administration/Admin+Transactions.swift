@@ -107,7 +107,7 @@ extension Admin {
             refusal: { response, broker in
                 if response.errorCode == .concurrentTransactions { return nil }
                 return Self.failure(
-                    InitProducerIDRequest.apiKey.reportedKey, broker, "transactional ID \(transaction.id)",
+                    InitProducerIDRequest.apiKey, broker, "transactional ID \(transaction.id)",
                     response.errorCode, nil)
             }, { _, _ in true })
     }

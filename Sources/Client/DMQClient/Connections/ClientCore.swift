@@ -239,7 +239,7 @@ final class ClientCore: @unchecked Sendable {
                 if let wait { self?.silentBrokers.endWait(wait) }
                 let result = result.mapError { ClientError($0) }
                 if let observer {
-                    let (api, broker) = (Request.apiKey.reportedKey, connection.name)
+                    let (api, broker) = (Request.apiKey, connection.name)
                     var error: ClientError?
                     switch result {
                     case .failure(let failure): error = failure

@@ -40,7 +40,7 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
     ) {
         if !isClosed { core.join(self) }
         func refusal(_ response: Request.Response, _ node: String) -> ClientError? {
-            Admin.failure(Request.apiKey.reportedKey, node, "\(key)", code(response), nil)
+            Admin.failure(Request.apiKey, node, "\(key)", code(response), nil)
         }
         let route = CallRoute.member(self, epoch: epoch, uncertain: uncertain)
         RepeatedCall(core, request, route, versions, adapt, limits, refusal, completion).attempt()

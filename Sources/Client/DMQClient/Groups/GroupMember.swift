@@ -171,7 +171,7 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
                         if code == .none || code == .memberIDRequired { return .success(read(answer.body)) }
                         return .failure(
                             .refused(
-                                broker: answer.node, api: Request.apiKey.reportedKey, subject: subject,
+                                broker: answer.node, api: Request.apiKey, subject: subject,
                                 code: code,
                                 message: nil))
                     })

@@ -66,7 +66,7 @@ final class ProducerTransactions: @unchecked Sendable {
                     if code == .none { return .success(answer.body) }
                     return .failure(
                         .refused(
-                            broker: answer.node, api: Request.apiKey.reportedKey,
+                            broker: answer.node, api: Request.apiKey,
                             subject: "transactional ID \(id)",
                             code: code, message: nil))
                 })

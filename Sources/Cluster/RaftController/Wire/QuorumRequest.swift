@@ -10,7 +10,7 @@ public enum QuorumRequest: Equatable, Sendable {
     case fetchSnapshot(KafkaProtocol.FetchSnapshotRequest)
 
     /// The Kafka API of the request.
-    public var apiKey: WireAPI {
+    public var apiKey: APIKey {
         switch self {
         case .vote: .vote
         case .beginQuorumEpoch: .beginQuorumEpoch

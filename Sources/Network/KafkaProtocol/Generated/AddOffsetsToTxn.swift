@@ -10,7 +10,7 @@ public struct AddOffsetsToTxnRequest: RequestMessage {
     public static let name: StaticString = "AddOffsetsToTxnRequest"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.addOffsetsToTxn
+    public static let apiKey = APIKey.addOffsetsToTxn
     /// What answers it.
     public typealias Response = AddOffsetsToTxnResponse
     public static let minimumByteCount = 13
@@ -73,7 +73,7 @@ public struct AddOffsetsToTxnResponse: ResponseMessage {
     public static let name: StaticString = "AddOffsetsToTxnResponse"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.addOffsetsToTxn
+    public static let apiKey = APIKey.addOffsetsToTxn
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
     public static let name: StaticString = "AddPartitionsToTxnRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.addPartitionsToTxn
+    public static let apiKey = APIKey.addPartitionsToTxn
     /// What answers it.
     public typealias Response = AddPartitionsToTxnResponse
     public static let minimumByteCount = 2
@@ -225,7 +225,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
     public static let name: StaticString = "AddPartitionsToTxnResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.addPartitionsToTxn
+    public static let apiKey = APIKey.addPartitionsToTxn
     public static let minimumByteCount = 6
 
     /// In all versions.

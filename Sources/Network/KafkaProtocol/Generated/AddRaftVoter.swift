@@ -10,7 +10,7 @@ public struct AddRaftVoterRequest: RequestMessage {
     public static let name: StaticString = "AddRaftVoterRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.addRaftVoter
+    public static let apiKey = APIKey.addRaftVoter
     /// What answers it.
     public typealias Response = AddRaftVoterResponse
     public static let minimumByteCount = 27
@@ -145,7 +145,7 @@ public struct AddRaftVoterResponse: ResponseMessage {
     public static let name: StaticString = "AddRaftVoterResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.addRaftVoter
+    public static let apiKey = APIKey.addRaftVoter
     public static let minimumByteCount = 8
 
     /// In all versions.

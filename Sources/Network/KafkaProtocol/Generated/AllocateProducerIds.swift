@@ -9,7 +9,7 @@ public struct AllocateProducerIDsRequest: RequestMessage {
     public static let name: StaticString = "AllocateProducerIdsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.allocateProducerIDs
+    public static let apiKey = APIKey.allocateProducerIDs
     /// What answers it.
     public typealias Response = AllocateProducerIDsResponse
     public static let minimumByteCount = 13
@@ -54,7 +54,7 @@ public struct AllocateProducerIDsResponse: ResponseMessage {
     public static let name: StaticString = "AllocateProducerIdsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.allocateProducerIDs
+    public static let apiKey = APIKey.allocateProducerIDs
     public static let minimumByteCount = 19
 
     /// In all versions.

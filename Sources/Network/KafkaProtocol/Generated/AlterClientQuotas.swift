@@ -9,7 +9,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
     public static let name: StaticString = "AlterClientQuotasRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.alterClientQuotas
+    public static let apiKey = APIKey.alterClientQuotas
     /// What answers it.
     public typealias Response = AlterClientQuotasResponse
     public static let minimumByteCount = 3
@@ -204,7 +204,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
     public static let name: StaticString = "AlterClientQuotasResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.alterClientQuotas
+    public static let apiKey = APIKey.alterClientQuotas
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct AlterConfigsRequest: RequestMessage {
     public static let name: StaticString = "AlterConfigsRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.alterConfigs
+    public static let apiKey = APIKey.alterConfigs
     /// What answers it.
     public typealias Response = AlterConfigsResponse
     public static let minimumByteCount = 3
@@ -164,7 +164,7 @@ public struct AlterConfigsResponse: ResponseMessage {
     public static let name: StaticString = "AlterConfigsResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.alterConfigs
+    public static let apiKey = APIKey.alterConfigs
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct AlterPartitionRequest: RequestMessage {
     public static let name: StaticString = "AlterPartitionRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterPartition
+    public static let apiKey = APIKey.alterPartition
     /// What answers it.
     public typealias Response = AlterPartitionResponse
     public static let minimumByteCount = 14
@@ -256,7 +256,7 @@ public struct AlterPartitionResponse: ResponseMessage {
     public static let name: StaticString = "AlterPartitionResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterPartition
+    public static let apiKey = APIKey.alterPartition
     public static let minimumByteCount = 8
 
     /// In all versions.

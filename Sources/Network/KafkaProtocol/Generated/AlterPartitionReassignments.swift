@@ -9,7 +9,7 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
     public static let name: StaticString = "AlterPartitionReassignmentsRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterPartitionReassignments
+    public static let apiKey = APIKey.alterPartitionReassignments
     /// What answers it.
     public typealias Response = AlterPartitionReassignmentsResponse
     public static let minimumByteCount = 6
@@ -158,7 +158,7 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
     public static let name: StaticString = "AlterPartitionReassignmentsResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterPartitionReassignments
+    public static let apiKey = APIKey.alterPartitionReassignments
     public static let minimumByteCount = 9
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct AlterReplicaLogDirsRequest: RequestMessage {
     public static let name: StaticString = "AlterReplicaLogDirsRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.alterReplicaLogDirs
+    public static let apiKey = APIKey.alterReplicaLogDirs
     /// What answers it.
     public typealias Response = AlterReplicaLogDirsResponse
     public static let minimumByteCount = 2
@@ -148,7 +148,7 @@ public struct AlterReplicaLogDirsResponse: ResponseMessage {
     public static let name: StaticString = "AlterReplicaLogDirsResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.alterReplicaLogDirs
+    public static let apiKey = APIKey.alterReplicaLogDirs
     public static let minimumByteCount = 6
 
     /// In all versions.

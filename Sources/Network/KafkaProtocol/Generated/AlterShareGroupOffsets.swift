@@ -10,7 +10,7 @@ public struct AlterShareGroupOffsetsRequest: RequestMessage {
     public static let name: StaticString = "AlterShareGroupOffsetsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterShareGroupOffsets
+    public static let apiKey = APIKey.alterShareGroupOffsets
     /// What answers it.
     public typealias Response = AlterShareGroupOffsetsResponse
     public static let minimumByteCount = 3
@@ -145,7 +145,7 @@ public struct AlterShareGroupOffsetsResponse: ResponseMessage {
     public static let name: StaticString = "AlterShareGroupOffsetsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterShareGroupOffsets
+    public static let apiKey = APIKey.alterShareGroupOffsets
     public static let minimumByteCount = 9
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
     public static let name: StaticString = "AlterUserScramCredentialsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterUserScramCredentials
+    public static let apiKey = APIKey.alterUserScramCredentials
     /// What answers it.
     public typealias Response = AlterUserScramCredentialsResponse
     public static let minimumByteCount = 3
@@ -157,7 +157,7 @@ public struct AlterUserScramCredentialsResponse: ResponseMessage {
     public static let name: StaticString = "AlterUserScramCredentialsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.alterUserScramCredentials
+    public static let apiKey = APIKey.alterUserScramCredentials
     public static let minimumByteCount = 6
 
     /// In all versions.

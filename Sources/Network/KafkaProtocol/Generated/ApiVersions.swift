@@ -9,7 +9,7 @@ public struct APIVersionsRequest: RequestMessage {
     public static let name: StaticString = "ApiVersionsRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.apiVersions
+    public static let apiKey = APIKey.apiVersions
     /// What answers it.
     public typealias Response = APIVersionsResponse
     public static let minimumByteCount = 0
@@ -74,7 +74,7 @@ public struct APIVersionsResponse: ResponseMessage {
     public static let name: StaticString = "ApiVersionsResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.apiVersions
+    public static let apiKey = APIKey.apiVersions
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
     public static let name: StaticString = "AssignReplicasToDirsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.assignReplicasToDirs
+    public static let apiKey = APIKey.assignReplicasToDirs
     /// What answers it.
     public typealias Response = AssignReplicasToDirsResponse
     public static let minimumByteCount = 14
@@ -191,7 +191,7 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
     public static let name: StaticString = "AssignReplicasToDirsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.assignReplicasToDirs
+    public static let apiKey = APIKey.assignReplicasToDirs
     public static let minimumByteCount = 8
 
     /// In all versions.

@@ -11,7 +11,7 @@ public struct BalanceRequest: RequestMessage {
     public static let name: StaticString = "BalanceRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.balance
+    public static let apiKey = APIKey.balance
     /// What answers it.
     public typealias Response = BalanceResponse
     public static let minimumByteCount = 17
@@ -92,7 +92,7 @@ public struct BalanceResponse: ResponseMessage {
     public static let name: StaticString = "BalanceResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.balance
+    public static let apiKey = APIKey.balance
     public static let minimumByteCount = 61
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
     public static let name: StaticString = "BeginQuorumEpochRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.beginQuorumEpoch
+    public static let apiKey = APIKey.beginQuorumEpoch
     /// What answers it.
     public typealias Response = BeginQuorumEpochResponse
     public static let minimumByteCount = 6
@@ -235,7 +235,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
     public static let name: StaticString = "BeginQuorumEpochResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.beginQuorumEpoch
+    public static let apiKey = APIKey.beginQuorumEpoch
     public static let minimumByteCount = 4
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct BrokerHeartbeatRequest: RequestMessage {
     public static let name: StaticString = "BrokerHeartbeatRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.brokerHeartbeat
+    public static let apiKey = APIKey.brokerHeartbeat
     /// What answers it.
     public typealias Response = BrokerHeartbeatResponse
     public static let minimumByteCount = 23
@@ -115,7 +115,7 @@ public struct BrokerHeartbeatResponse: ResponseMessage {
     public static let name: StaticString = "BrokerHeartbeatResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.brokerHeartbeat
+    public static let apiKey = APIKey.brokerHeartbeat
     public static let minimumByteCount = 10
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
     public static let name: StaticString = "BrokerRegistrationRequest"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.brokerRegistration
+    public static let apiKey = APIKey.brokerRegistration
     /// What answers it.
     public typealias Response = BrokerRegistrationResponse
     public static let minimumByteCount = 25
@@ -220,7 +220,7 @@ public struct BrokerRegistrationResponse: ResponseMessage {
     public static let name: StaticString = "BrokerRegistrationResponse"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.brokerRegistration
+    public static let apiKey = APIKey.brokerRegistration
     public static let minimumByteCount = 15
 
     /// In all versions.

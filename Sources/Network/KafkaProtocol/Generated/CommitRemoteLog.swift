@@ -11,7 +11,7 @@ public struct CommitRemoteLogRequest: RequestMessage {
     public static let name: StaticString = "CommitRemoteLogRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.commitRemoteLog
+    public static let apiKey = APIKey.commitRemoteLog
     /// What answers it.
     public typealias Response = CommitRemoteLogResponse
     public static let minimumByteCount = 52
@@ -132,7 +132,7 @@ public struct CommitRemoteLogResponse: ResponseMessage {
     public static let name: StaticString = "CommitRemoteLogResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.commitRemoteLog
+    public static let apiKey = APIKey.commitRemoteLog
     public static let minimumByteCount = 8
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ConsumerGroupDescribeRequest: RequestMessage {
     public static let name: StaticString = "ConsumerGroupDescribeRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.consumerGroupDescribe
+    public static let apiKey = APIKey.consumerGroupDescribe
     /// What answers it.
     public typealias Response = ConsumerGroupDescribeResponse
     public static let minimumByteCount = 3
@@ -55,7 +55,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
     public static let name: StaticString = "ConsumerGroupDescribeResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.consumerGroupDescribe
+    public static let apiKey = APIKey.consumerGroupDescribe
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
     public static let name: StaticString = "ConsumerGroupHeartbeatRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.consumerGroupHeartbeat
+    public static let apiKey = APIKey.consumerGroupHeartbeat
     /// What answers it.
     public typealias Response = ConsumerGroupHeartbeatResponse
     public static let minimumByteCount = 16
@@ -172,7 +172,7 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
     public static let name: StaticString = "ConsumerGroupHeartbeatResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.consumerGroupHeartbeat
+    public static let apiKey = APIKey.consumerGroupHeartbeat
     public static let minimumByteCount = 18
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
     public static let name: StaticString = "ControllerRegistrationRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.controllerRegistration
+    public static let apiKey = APIKey.controllerRegistration
     /// What answers it.
     public typealias Response = ControllerRegistrationResponse
     public static let minimumByteCount = 24
@@ -182,7 +182,7 @@ public struct ControllerRegistrationResponse: ResponseMessage {
     public static let name: StaticString = "ControllerRegistrationResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.controllerRegistration
+    public static let apiKey = APIKey.controllerRegistration
     public static let minimumByteCount = 8
 
     /// In all versions.

@@ -11,7 +11,7 @@ public struct CoordinateRequest: RequestMessage {
     public static let name: StaticString = "CoordinateRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.coordinate
+    public static let apiKey = APIKey.coordinate
     /// What answers it.
     public typealias Response = CoordinateResponse
     public static let minimumByteCount = 50
@@ -120,7 +120,7 @@ public struct CoordinateResponse: ResponseMessage {
     public static let name: StaticString = "CoordinateResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.coordinate
+    public static let apiKey = APIKey.coordinate
     public static let minimumByteCount = 24
 
     /// In all versions.

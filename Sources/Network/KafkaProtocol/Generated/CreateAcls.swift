@@ -9,7 +9,7 @@ public struct CreateACLsRequest: RequestMessage {
     public static let name: StaticString = "CreateAclsRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.createACLs
+    public static let apiKey = APIKey.createACLs
     /// What answers it.
     public typealias Response = CreateACLsResponse
     public static let minimumByteCount = 2
@@ -140,7 +140,7 @@ public struct CreateACLsResponse: ResponseMessage {
     public static let name: StaticString = "CreateAclsResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.createACLs
+    public static let apiKey = APIKey.createACLs
     public static let minimumByteCount = 6
 
     /// In all versions.

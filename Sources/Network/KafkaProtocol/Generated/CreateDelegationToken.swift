@@ -9,7 +9,7 @@ public struct CreateDelegationTokenRequest: RequestMessage {
     public static let name: StaticString = "CreateDelegationTokenRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.createDelegationToken
+    public static let apiKey = APIKey.createDelegationToken
     /// What answers it.
     public typealias Response = CreateDelegationTokenResponse
     public static let minimumByteCount = 10
@@ -137,7 +137,7 @@ public struct CreateDelegationTokenResponse: ResponseMessage {
     public static let name: StaticString = "CreateDelegationTokenResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.createDelegationToken
+    public static let apiKey = APIKey.createDelegationToken
     public static let minimumByteCount = 35
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct CreatePartitionsRequest: RequestMessage {
     public static let name: StaticString = "CreatePartitionsRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.createPartitions
+    public static let apiKey = APIKey.createPartitions
     /// What answers it.
     public typealias Response = CreatePartitionsResponse
     public static let minimumByteCount = 7
@@ -165,7 +165,7 @@ public struct CreatePartitionsResponse: ResponseMessage {
     public static let name: StaticString = "CreatePartitionsResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.createPartitions
+    public static let apiKey = APIKey.createPartitions
     public static let minimumByteCount = 6
 
     /// In all versions.

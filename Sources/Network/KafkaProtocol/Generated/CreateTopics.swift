@@ -10,7 +10,7 @@ public struct CreateTopicsRequest: RequestMessage {
     public static let name: StaticString = "CreateTopicsRequest"
     public static let versions: ClosedRange<Int16> = 0...7
     public static let firstFlexibleVersion: Int16 = 5
-    public static let apiKey = WireAPI.createTopics
+    public static let apiKey = APIKey.createTopics
     /// What answers it.
     public typealias Response = CreateTopicsResponse
     public static let minimumByteCount = 7
@@ -236,7 +236,7 @@ public struct CreateTopicsResponse: ResponseMessage {
     public static let name: StaticString = "CreateTopicsResponse"
     public static let versions: ClosedRange<Int16> = 0...7
     public static let firstFlexibleVersion: Int16 = 5
-    public static let apiKey = WireAPI.createTopics
+    public static let apiKey = APIKey.createTopics
     public static let minimumByteCount = 4
 
     /// In versions 2+, left out where a version lacks it.

@@ -9,7 +9,7 @@ public struct DeleteACLsRequest: RequestMessage {
     public static let name: StaticString = "DeleteAclsRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.deleteACLs
+    public static let apiKey = APIKey.deleteACLs
     /// What answers it.
     public typealias Response = DeleteACLsResponse
     public static let minimumByteCount = 2
@@ -140,7 +140,7 @@ public struct DeleteACLsResponse: ResponseMessage {
     public static let name: StaticString = "DeleteAclsResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.deleteACLs
+    public static let apiKey = APIKey.deleteACLs
     public static let minimumByteCount = 6
 
     /// In all versions.

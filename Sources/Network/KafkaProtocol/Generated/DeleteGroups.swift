@@ -9,7 +9,7 @@ public struct DeleteGroupsRequest: RequestMessage {
     public static let name: StaticString = "DeleteGroupsRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.deleteGroups
+    public static let apiKey = APIKey.deleteGroups
     /// What answers it.
     public typealias Response = DeleteGroupsResponse
     public static let minimumByteCount = 2
@@ -51,7 +51,7 @@ public struct DeleteGroupsResponse: ResponseMessage {
     public static let name: StaticString = "DeleteGroupsResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.deleteGroups
+    public static let apiKey = APIKey.deleteGroups
     public static let minimumByteCount = 6
 
     /// In all versions.

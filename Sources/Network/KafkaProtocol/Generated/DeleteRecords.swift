@@ -10,7 +10,7 @@ public struct DeleteRecordsRequest: RequestMessage {
     public static let name: StaticString = "DeleteRecordsRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.deleteRecords
+    public static let apiKey = APIKey.deleteRecords
     /// What answers it.
     public typealias Response = DeleteRecordsResponse
     public static let minimumByteCount = 6
@@ -157,7 +157,7 @@ public struct DeleteRecordsResponse: ResponseMessage {
     public static let name: StaticString = "DeleteRecordsResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.deleteRecords
+    public static let apiKey = APIKey.deleteRecords
     public static let minimumByteCount = 6
 
     /// In all versions.

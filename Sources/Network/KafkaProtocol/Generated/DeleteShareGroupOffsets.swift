@@ -10,7 +10,7 @@ public struct DeleteShareGroupOffsetsRequest: RequestMessage {
     public static let name: StaticString = "DeleteShareGroupOffsetsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.deleteShareGroupOffsets
+    public static let apiKey = APIKey.deleteShareGroupOffsets
     /// What answers it.
     public typealias Response = DeleteShareGroupOffsetsResponse
     public static let minimumByteCount = 3
@@ -93,7 +93,7 @@ public struct DeleteShareGroupOffsetsResponse: ResponseMessage {
     public static let name: StaticString = "DeleteShareGroupOffsetsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.deleteShareGroupOffsets
+    public static let apiKey = APIKey.deleteShareGroupOffsets
     public static let minimumByteCount = 9
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct DeleteShareGroupStateRequest: RequestMessage {
     public static let name: StaticString = "DeleteShareGroupStateRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.deleteShareGroupState
+    public static let apiKey = APIKey.deleteShareGroupState
     /// What answers it.
     public typealias Response = DeleteShareGroupStateResponse
     public static let minimumByteCount = 3
@@ -138,7 +138,7 @@ public struct DeleteShareGroupStateResponse: ResponseMessage {
     public static let name: StaticString = "DeleteShareGroupStateResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.deleteShareGroupState
+    public static let apiKey = APIKey.deleteShareGroupState
     public static let minimumByteCount = 2
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct DeleteTopicsRequest: RequestMessage {
     public static let name: StaticString = "DeleteTopicsRequest"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.deleteTopics
+    public static let apiKey = APIKey.deleteTopics
     /// What answers it.
     public typealias Response = DeleteTopicsResponse
     public static let minimumByteCount = 6
@@ -118,7 +118,7 @@ public struct DeleteTopicsResponse: ResponseMessage {
     public static let name: StaticString = "DeleteTopicsResponse"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.deleteTopics
+    public static let apiKey = APIKey.deleteTopics
     public static let minimumByteCount = 4
 
     /// In versions 1+, left out where a version lacks it.

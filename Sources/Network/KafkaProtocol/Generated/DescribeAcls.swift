@@ -9,7 +9,7 @@ public struct DescribeACLsRequest: RequestMessage {
     public static let name: StaticString = "DescribeAclsRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.describeACLs
+    public static let apiKey = APIKey.describeACLs
     /// What answers it.
     public typealias Response = DescribeACLsResponse
     public static let minimumByteCount = 8
@@ -99,7 +99,7 @@ public struct DescribeACLsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeAclsResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.describeACLs
+    public static let apiKey = APIKey.describeACLs
     public static let minimumByteCount = 9
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct DescribeClientQuotasRequest: RequestMessage {
     public static let name: StaticString = "DescribeClientQuotasRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.describeClientQuotas
+    public static let apiKey = APIKey.describeClientQuotas
     /// What answers it.
     public typealias Response = DescribeClientQuotasResponse
     public static let minimumByteCount = 3
@@ -114,7 +114,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
     public static let name: StaticString = "DescribeClientQuotasResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.describeClientQuotas
+    public static let apiKey = APIKey.describeClientQuotas
     public static let minimumByteCount = 9
 
     /// In all versions.

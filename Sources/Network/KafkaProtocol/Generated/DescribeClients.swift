@@ -10,7 +10,7 @@ public struct DescribeClientsRequest: RequestMessage {
     public static let name: StaticString = "DescribeClientsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeClients
+    public static let apiKey = APIKey.describeClients
     /// What answers it.
     public typealias Response = DescribeClientsResponse
     public static let minimumByteCount = 1
@@ -40,7 +40,7 @@ public struct DescribeClientsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeClientsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeClients
+    public static let apiKey = APIKey.describeClients
     public static let minimumByteCount = 30
 
     /// In all versions.

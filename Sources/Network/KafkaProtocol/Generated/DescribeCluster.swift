@@ -9,7 +9,7 @@ public struct DescribeClusterRequest: RequestMessage {
     public static let name: StaticString = "DescribeClusterRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeCluster
+    public static let apiKey = APIKey.describeCluster
     /// What answers it.
     public typealias Response = DescribeClusterResponse
     public static let minimumByteCount = 2
@@ -71,7 +71,7 @@ public struct DescribeClusterResponse: ResponseMessage {
     public static let name: StaticString = "DescribeClusterResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeCluster
+    public static let apiKey = APIKey.describeCluster
     public static let minimumByteCount = 18
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct DescribeConfigsRequest: RequestMessage {
     public static let name: StaticString = "DescribeConfigsRequest"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.describeConfigs
+    public static let apiKey = APIKey.describeConfigs
     /// What answers it.
     public typealias Response = DescribeConfigsResponse
     public static let minimumByteCount = 4
@@ -132,7 +132,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeConfigsResponse"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.describeConfigs
+    public static let apiKey = APIKey.describeConfigs
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct DescribeDelegationTokenRequest: RequestMessage {
     public static let name: StaticString = "DescribeDelegationTokenRequest"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.describeDelegationToken
+    public static let apiKey = APIKey.describeDelegationToken
     /// What answers it.
     public typealias Response = DescribeDelegationTokenResponse
     public static let minimumByteCount = 2
@@ -99,7 +99,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
     public static let name: StaticString = "DescribeDelegationTokenResponse"
     public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.describeDelegationToken
+    public static let apiKey = APIKey.describeDelegationToken
     public static let minimumByteCount = 8
 
     /// In all versions.

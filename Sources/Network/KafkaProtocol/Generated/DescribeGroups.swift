@@ -9,7 +9,7 @@ public struct DescribeGroupsRequest: RequestMessage {
     public static let name: StaticString = "DescribeGroupsRequest"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 5
-    public static let apiKey = WireAPI.describeGroups
+    public static let apiKey = APIKey.describeGroups
     /// What answers it.
     public typealias Response = DescribeGroupsResponse
     public static let minimumByteCount = 3
@@ -64,7 +64,7 @@ public struct DescribeGroupsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeGroupsResponse"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 5
-    public static let apiKey = WireAPI.describeGroups
+    public static let apiKey = APIKey.describeGroups
     public static let minimumByteCount = 4
 
     /// In versions 1+, left out where a version lacks it.

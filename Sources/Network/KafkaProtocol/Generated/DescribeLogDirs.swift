@@ -9,7 +9,7 @@ public struct DescribeLogDirsRequest: RequestMessage {
     public static let name: StaticString = "DescribeLogDirsRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.describeLogDirs
+    public static let apiKey = APIKey.describeLogDirs
     /// What answers it.
     public typealias Response = DescribeLogDirsResponse
     public static let minimumByteCount = 2
@@ -99,7 +99,7 @@ public struct DescribeLogDirsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeLogDirsResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.describeLogDirs
+    public static let apiKey = APIKey.describeLogDirs
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct DescribeProducersRequest: RequestMessage {
     public static let name: StaticString = "DescribeProducersRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeProducers
+    public static let apiKey = APIKey.describeProducers
     /// What answers it.
     public typealias Response = DescribeProducersResponse
     public static let minimumByteCount = 2
@@ -92,7 +92,7 @@ public struct DescribeProducersResponse: ResponseMessage {
     public static let name: StaticString = "DescribeProducersResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeProducers
+    public static let apiKey = APIKey.describeProducers
     public static let minimumByteCount = 6
 
     /// In all versions.

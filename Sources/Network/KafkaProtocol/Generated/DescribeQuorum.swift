@@ -11,7 +11,7 @@ public struct DescribeQuorumRequest: RequestMessage {
     public static let name: StaticString = "DescribeQuorumRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeQuorum
+    public static let apiKey = APIKey.describeQuorum
     /// What answers it.
     public typealias Response = DescribeQuorumResponse
     public static let minimumByteCount = 2
@@ -131,7 +131,7 @@ public struct DescribeQuorumResponse: ResponseMessage {
     public static let name: StaticString = "DescribeQuorumResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeQuorum
+    public static let apiKey = APIKey.describeQuorum
     public static let minimumByteCount = 4
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct DescribeShareGroupOffsetsRequest: RequestMessage {
     public static let name: StaticString = "DescribeShareGroupOffsetsRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeShareGroupOffsets
+    public static let apiKey = APIKey.describeShareGroupOffsets
     /// What answers it.
     public typealias Response = DescribeShareGroupOffsetsResponse
     public static let minimumByteCount = 2
@@ -137,7 +137,7 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeShareGroupOffsetsResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeShareGroupOffsets
+    public static let apiKey = APIKey.describeShareGroupOffsets
     public static let minimumByteCount = 6
 
     /// In all versions.

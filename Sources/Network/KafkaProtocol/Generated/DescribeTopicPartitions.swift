@@ -10,7 +10,7 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
     public static let name: StaticString = "DescribeTopicPartitionsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeTopicPartitions
+    public static let apiKey = APIKey.describeTopicPartitions
     /// What answers it.
     public typealias Response = DescribeTopicPartitionsResponse
     public static let minimumByteCount = 7
@@ -138,7 +138,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeTopicPartitionsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeTopicPartitions
+    public static let apiKey = APIKey.describeTopicPartitions
     public static let minimumByteCount = 7
 
     /// In all versions.

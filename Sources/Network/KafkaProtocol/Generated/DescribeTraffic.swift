@@ -10,7 +10,7 @@ public struct DescribeTrafficRequest: RequestMessage {
     public static let name: StaticString = "DescribeTrafficRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeTraffic
+    public static let apiKey = APIKey.describeTraffic
     /// What answers it.
     public typealias Response = DescribeTrafficResponse
     public static let minimumByteCount = 2
@@ -49,7 +49,7 @@ public struct DescribeTrafficResponse: ResponseMessage {
     public static let name: StaticString = "DescribeTrafficResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeTraffic
+    public static let apiKey = APIKey.describeTraffic
     public static let minimumByteCount = 31
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct DescribeTransactionsRequest: RequestMessage {
     public static let name: StaticString = "DescribeTransactionsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeTransactions
+    public static let apiKey = APIKey.describeTransactions
     /// What answers it.
     public typealias Response = DescribeTransactionsResponse
     public static let minimumByteCount = 2
@@ -48,7 +48,7 @@ public struct DescribeTransactionsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeTransactionsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeTransactions
+    public static let apiKey = APIKey.describeTransactions
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct DescribeUserScramCredentialsRequest: RequestMessage {
     public static let name: StaticString = "DescribeUserScramCredentialsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeUserScramCredentials
+    public static let apiKey = APIKey.describeUserScramCredentials
     /// What answers it.
     public typealias Response = DescribeUserScramCredentialsResponse
     public static let minimumByteCount = 2
@@ -84,7 +84,7 @@ public struct DescribeUserScramCredentialsResponse: ResponseMessage {
     public static let name: StaticString = "DescribeUserScramCredentialsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.describeUserScramCredentials
+    public static let apiKey = APIKey.describeUserScramCredentials
     public static let minimumByteCount = 9
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct ElectLeadersRequest: RequestMessage {
     public static let name: StaticString = "ElectLeadersRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.electLeaders
+    public static let apiKey = APIKey.electLeaders
     /// What answers it.
     public typealias Response = ElectLeadersResponse
     public static let minimumByteCount = 7
@@ -121,7 +121,7 @@ public struct ElectLeadersResponse: ResponseMessage {
     public static let name: StaticString = "ElectLeadersResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.electLeaders
+    public static let apiKey = APIKey.electLeaders
     public static let minimumByteCount = 8
 
     /// In all versions.

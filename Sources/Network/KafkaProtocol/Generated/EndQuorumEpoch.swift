@@ -11,7 +11,7 @@ public struct EndQuorumEpochRequest: RequestMessage {
     public static let name: StaticString = "EndQuorumEpochRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.endQuorumEpoch
+    public static let apiKey = APIKey.endQuorumEpoch
     /// What answers it.
     public typealias Response = EndQuorumEpochResponse
     public static let minimumByteCount = 4
@@ -283,7 +283,7 @@ public struct EndQuorumEpochResponse: ResponseMessage {
     public static let name: StaticString = "EndQuorumEpochResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.endQuorumEpoch
+    public static let apiKey = APIKey.endQuorumEpoch
     public static let minimumByteCount = 4
 
     /// In all versions.

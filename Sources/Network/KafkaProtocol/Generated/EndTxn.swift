@@ -10,7 +10,7 @@ public struct EndTxnRequest: RequestMessage {
     public static let name: StaticString = "EndTxnRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.endTxn
+    public static let apiKey = APIKey.endTxn
     /// What answers it.
     public typealias Response = EndTxnResponse
     public static let minimumByteCount = 13
@@ -73,7 +73,7 @@ public struct EndTxnResponse: ResponseMessage {
     public static let name: StaticString = "EndTxnResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.endTxn
+    public static let apiKey = APIKey.endTxn
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct EnvelopeRequest: RequestMessage {
     public static let name: StaticString = "EnvelopeRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.envelope
+    public static let apiKey = APIKey.envelope
     /// What answers it.
     public typealias Response = EnvelopeResponse
     public static let minimumByteCount = 4
@@ -61,7 +61,7 @@ public struct EnvelopeResponse: ResponseMessage {
     public static let name: StaticString = "EnvelopeResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.envelope
+    public static let apiKey = APIKey.envelope
     public static let minimumByteCount = 4
 
     /// In all versions, may be null.

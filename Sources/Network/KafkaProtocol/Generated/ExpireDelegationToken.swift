@@ -9,7 +9,7 @@ public struct ExpireDelegationTokenRequest: RequestMessage {
     public static let name: StaticString = "ExpireDelegationTokenRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.expireDelegationToken
+    public static let apiKey = APIKey.expireDelegationToken
     /// What answers it.
     public typealias Response = ExpireDelegationTokenResponse
     public static let minimumByteCount = 10
@@ -58,7 +58,7 @@ public struct ExpireDelegationTokenResponse: ResponseMessage {
     public static let name: StaticString = "ExpireDelegationTokenResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.expireDelegationToken
+    public static let apiKey = APIKey.expireDelegationToken
     public static let minimumByteCount = 14
 
     /// In all versions.

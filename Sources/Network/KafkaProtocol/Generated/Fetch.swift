@@ -12,7 +12,7 @@ public struct FetchRequest: RequestMessage {
     public static let name: StaticString = "FetchRequest"
     public static let versions: ClosedRange<Int16> = 0...18
     public static let firstFlexibleVersion: Int16 = 12
-    public static let apiKey = WireAPI.fetch
+    public static let apiKey = APIKey.fetch
     /// What answers it.
     public typealias Response = FetchResponse
     public static let minimumByteCount = 16
@@ -395,7 +395,7 @@ public struct FetchResponse: ResponseMessage {
     public static let name: StaticString = "FetchResponse"
     public static let versions: ClosedRange<Int16> = 0...18
     public static let firstFlexibleVersion: Int16 = 12
-    public static let apiKey = WireAPI.fetch
+    public static let apiKey = APIKey.fetch
     public static let minimumByteCount = 4
 
     /// In versions 1+, left out where a version lacks it.

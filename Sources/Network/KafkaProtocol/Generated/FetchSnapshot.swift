@@ -11,7 +11,7 @@ public struct FetchSnapshotRequest: RequestMessage {
     public static let name: StaticString = "FetchSnapshotRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.fetchSnapshot
+    public static let apiKey = APIKey.fetchSnapshot
     /// What answers it.
     public typealias Response = FetchSnapshotResponse
     public static let minimumByteCount = 10
@@ -246,7 +246,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
     public static let name: StaticString = "FetchSnapshotResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.fetchSnapshot
+    public static let apiKey = APIKey.fetchSnapshot
     public static let minimumByteCount = 8
 
     /// In all versions.

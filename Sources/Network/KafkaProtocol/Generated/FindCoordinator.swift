@@ -9,7 +9,7 @@ public struct FindCoordinatorRequest: RequestMessage {
     public static let name: StaticString = "FindCoordinatorRequest"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.findCoordinator
+    public static let apiKey = APIKey.findCoordinator
     /// What answers it.
     public typealias Response = FindCoordinatorResponse
     public static let minimumByteCount = 2
@@ -79,7 +79,7 @@ public struct FindCoordinatorResponse: ResponseMessage {
     public static let name: StaticString = "FindCoordinatorResponse"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.findCoordinator
+    public static let apiKey = APIKey.findCoordinator
     public static let minimumByteCount = 6
 
     /// In versions 1+, left out where a version lacks it.

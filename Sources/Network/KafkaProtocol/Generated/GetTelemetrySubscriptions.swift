@@ -10,7 +10,7 @@ public struct GetTelemetrySubscriptionsRequest: RequestMessage {
     public static let name: StaticString = "GetTelemetrySubscriptionsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.getTelemetrySubscriptions
+    public static let apiKey = APIKey.getTelemetrySubscriptions
     /// What answers it.
     public typealias Response = GetTelemetrySubscriptionsResponse
     public static let minimumByteCount = 17
@@ -48,7 +48,7 @@ public struct GetTelemetrySubscriptionsResponse: ResponseMessage {
     public static let name: StaticString = "GetTelemetrySubscriptionsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.getTelemetrySubscriptions
+    public static let apiKey = APIKey.getTelemetrySubscriptions
     public static let minimumByteCount = 38
 
     /// In all versions.

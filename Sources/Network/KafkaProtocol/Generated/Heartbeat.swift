@@ -9,7 +9,7 @@ public struct HeartbeatRequest: RequestMessage {
     public static let name: StaticString = "HeartbeatRequest"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.heartbeat
+    public static let apiKey = APIKey.heartbeat
     /// What answers it.
     public typealias Response = HeartbeatResponse
     public static let minimumByteCount = 8
@@ -78,7 +78,7 @@ public struct HeartbeatResponse: ResponseMessage {
     public static let name: StaticString = "HeartbeatResponse"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.heartbeat
+    public static let apiKey = APIKey.heartbeat
     public static let minimumByteCount = 2
 
     /// In versions 1+, left out where a version lacks it.

@@ -9,7 +9,7 @@ public struct IncrementalAlterConfigsRequest: RequestMessage {
     public static let name: StaticString = "IncrementalAlterConfigsRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.incrementalAlterConfigs
+    public static let apiKey = APIKey.incrementalAlterConfigs
     /// What answers it.
     public typealias Response = IncrementalAlterConfigsResponse
     public static let minimumByteCount = 3
@@ -171,7 +171,7 @@ public struct IncrementalAlterConfigsResponse: ResponseMessage {
     public static let name: StaticString = "IncrementalAlterConfigsResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.incrementalAlterConfigs
+    public static let apiKey = APIKey.incrementalAlterConfigs
     public static let minimumByteCount = 6
 
     /// In all versions.

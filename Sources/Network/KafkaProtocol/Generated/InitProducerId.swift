@@ -10,7 +10,7 @@ public struct InitProducerIDRequest: RequestMessage {
     public static let name: StaticString = "InitProducerIdRequest"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.initProducerID
+    public static let apiKey = APIKey.initProducerID
     /// What answers it.
     public typealias Response = InitProducerIDResponse
     public static let minimumByteCount = 6
@@ -105,7 +105,7 @@ public struct InitProducerIDResponse: ResponseMessage {
     public static let name: StaticString = "InitProducerIdResponse"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.initProducerID
+    public static let apiKey = APIKey.initProducerID
     public static let minimumByteCount = 16
 
     /// In all versions.

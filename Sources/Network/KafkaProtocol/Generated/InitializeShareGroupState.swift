@@ -10,7 +10,7 @@ public struct InitializeShareGroupStateRequest: RequestMessage {
     public static let name: StaticString = "InitializeShareGroupStateRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.initializeShareGroupState
+    public static let apiKey = APIKey.initializeShareGroupState
     /// What answers it.
     public typealias Response = InitializeShareGroupStateResponse
     public static let minimumByteCount = 3
@@ -152,7 +152,7 @@ public struct InitializeShareGroupStateResponse: ResponseMessage {
     public static let name: StaticString = "InitializeShareGroupStateResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.initializeShareGroupState
+    public static let apiKey = APIKey.initializeShareGroupState
     public static let minimumByteCount = 2
 
     /// In all versions.

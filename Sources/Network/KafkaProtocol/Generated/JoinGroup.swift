@@ -9,7 +9,7 @@ public struct JoinGroupRequest: RequestMessage {
     public static let name: StaticString = "JoinGroupRequest"
     public static let versions: ClosedRange<Int16> = 0...9
     public static let firstFlexibleVersion: Int16 = 6
-    public static let apiKey = WireAPI.joinGroup
+    public static let apiKey = APIKey.joinGroup
     /// What answers it.
     public typealias Response = JoinGroupResponse
     public static let minimumByteCount = 14
@@ -161,7 +161,7 @@ public struct JoinGroupResponse: ResponseMessage {
     public static let name: StaticString = "JoinGroupResponse"
     public static let versions: ClosedRange<Int16> = 0...9
     public static let firstFlexibleVersion: Int16 = 6
-    public static let apiKey = WireAPI.joinGroup
+    public static let apiKey = APIKey.joinGroup
     public static let minimumByteCount = 15
 
     /// In versions 2+, left out where a version lacks it.

@@ -9,7 +9,7 @@ public struct LeaveGroupRequest: RequestMessage {
     public static let name: StaticString = "LeaveGroupRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.leaveGroup
+    public static let apiKey = APIKey.leaveGroup
     /// What answers it.
     public typealias Response = LeaveGroupResponse
     public static let minimumByteCount = 3
@@ -134,7 +134,7 @@ public struct LeaveGroupResponse: ResponseMessage {
     public static let name: StaticString = "LeaveGroupResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.leaveGroup
+    public static let apiKey = APIKey.leaveGroup
     public static let minimumByteCount = 2
 
     /// In versions 1+, left out where a version lacks it.

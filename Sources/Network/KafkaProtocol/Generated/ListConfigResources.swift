@@ -9,7 +9,7 @@ public struct ListConfigResourcesRequest: RequestMessage {
     public static let name: StaticString = "ListConfigResourcesRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.listConfigResources
+    public static let apiKey = APIKey.listConfigResources
     /// What answers it.
     public typealias Response = ListConfigResourcesResponse
     public static let minimumByteCount = 1
@@ -53,7 +53,7 @@ public struct ListConfigResourcesResponse: ResponseMessage {
     public static let name: StaticString = "ListConfigResourcesResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.listConfigResources
+    public static let apiKey = APIKey.listConfigResources
     public static let minimumByteCount = 8
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct ListGroupsRequest: RequestMessage {
     public static let name: StaticString = "ListGroupsRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.listGroups
+    public static let apiKey = APIKey.listGroups
     /// What answers it.
     public typealias Response = ListGroupsResponse
     public static let minimumByteCount = 0
@@ -68,7 +68,7 @@ public struct ListGroupsResponse: ResponseMessage {
     public static let name: StaticString = "ListGroupsResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.listGroups
+    public static let apiKey = APIKey.listGroups
     public static let minimumByteCount = 6
 
     /// In versions 1+, left out where a version lacks it.

@@ -10,7 +10,7 @@ public struct ListOffsetsRequest: RequestMessage {
     public static let name: StaticString = "ListOffsetsRequest"
     public static let versions: ClosedRange<Int16> = 0...11
     public static let firstFlexibleVersion: Int16 = 6
-    public static let apiKey = WireAPI.listOffsets
+    public static let apiKey = APIKey.listOffsets
     /// What answers it.
     public typealias Response = ListOffsetsResponse
     public static let minimumByteCount = 7
@@ -175,7 +175,7 @@ public struct ListOffsetsResponse: ResponseMessage {
     public static let name: StaticString = "ListOffsetsResponse"
     public static let versions: ClosedRange<Int16> = 0...11
     public static let firstFlexibleVersion: Int16 = 6
-    public static let apiKey = WireAPI.listOffsets
+    public static let apiKey = APIKey.listOffsets
     public static let minimumByteCount = 4
 
     /// In versions 2+, left out where a version lacks it.

@@ -9,7 +9,7 @@ public struct ListPartitionReassignmentsRequest: RequestMessage {
     public static let name: StaticString = "ListPartitionReassignmentsRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.listPartitionReassignments
+    public static let apiKey = APIKey.listPartitionReassignments
     /// What answers it.
     public typealias Response = ListPartitionReassignmentsResponse
     public static let minimumByteCount = 6
@@ -99,7 +99,7 @@ public struct ListPartitionReassignmentsResponse: ResponseMessage {
     public static let name: StaticString = "ListPartitionReassignmentsResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.listPartitionReassignments
+    public static let apiKey = APIKey.listPartitionReassignments
     public static let minimumByteCount = 9
 
     /// In all versions.

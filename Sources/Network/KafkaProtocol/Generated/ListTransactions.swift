@@ -10,7 +10,7 @@ public struct ListTransactionsRequest: RequestMessage {
     public static let name: StaticString = "ListTransactionsRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.listTransactions
+    public static let apiKey = APIKey.listTransactions
     /// What answers it.
     public typealias Response = ListTransactionsResponse
     public static let minimumByteCount = 3
@@ -81,7 +81,7 @@ public struct ListTransactionsResponse: ResponseMessage {
     public static let name: StaticString = "ListTransactionsResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.listTransactions
+    public static let apiKey = APIKey.listTransactions
     public static let minimumByteCount = 9
 
     /// In all versions.

@@ -12,7 +12,7 @@ public struct ManageMirrorRequest: RequestMessage {
     public static let name: StaticString = "ManageMirrorRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.manageMirror
+    public static let apiKey = APIKey.manageMirror
     /// What answers it.
     public typealias Response = ManageMirrorResponse
     public static let minimumByteCount = 7
@@ -179,7 +179,7 @@ public struct ManageMirrorResponse: ResponseMessage {
     public static let name: StaticString = "ManageMirrorResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.manageMirror
+    public static let apiKey = APIKey.manageMirror
     public static let minimumByteCount = 9
 
     /// In all versions.

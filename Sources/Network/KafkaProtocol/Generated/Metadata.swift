@@ -10,7 +10,7 @@ public struct MetadataRequest: RequestMessage {
     public static let name: StaticString = "MetadataRequest"
     public static let versions: ClosedRange<Int16> = 0...13
     public static let firstFlexibleVersion: Int16 = 9
-    public static let apiKey = WireAPI.metadata
+    public static let apiKey = APIKey.metadata
     /// What answers it.
     public typealias Response = MetadataResponse
     public static let minimumByteCount = 4
@@ -130,7 +130,7 @@ public struct MetadataResponse: ResponseMessage {
     public static let name: StaticString = "MetadataResponse"
     public static let versions: ClosedRange<Int16> = 0...13
     public static let firstFlexibleVersion: Int16 = 9
-    public static let apiKey = WireAPI.metadata
+    public static let apiKey = APIKey.metadata
     public static let minimumByteCount = 8
 
     /// In versions 3+, left out where a version lacks it.

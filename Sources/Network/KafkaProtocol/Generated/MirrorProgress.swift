@@ -12,7 +12,7 @@ public struct MirrorProgressRequest: RequestMessage {
     public static let name: StaticString = "MirrorProgressRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.mirrorProgress
+    public static let apiKey = APIKey.mirrorProgress
     /// What answers it.
     public typealias Response = MirrorProgressResponse
     public static let minimumByteCount = 3
@@ -190,7 +190,7 @@ public struct MirrorProgressResponse: ResponseMessage {
     public static let name: StaticString = "MirrorProgressResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.mirrorProgress
+    public static let apiKey = APIKey.mirrorProgress
     public static let minimumByteCount = 33
 
     /// In all versions.

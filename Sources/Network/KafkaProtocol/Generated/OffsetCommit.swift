@@ -10,7 +10,7 @@ public struct OffsetCommitRequest: RequestMessage {
     public static let name: StaticString = "OffsetCommitRequest"
     public static let versions: ClosedRange<Int16> = 0...10
     public static let firstFlexibleVersion: Int16 = 8
-    public static let apiKey = WireAPI.offsetCommit
+    public static let apiKey = APIKey.offsetCommit
     /// What answers it.
     public typealias Response = OffsetCommitResponse
     public static let minimumByteCount = 6
@@ -207,7 +207,7 @@ public struct OffsetCommitResponse: ResponseMessage {
     public static let name: StaticString = "OffsetCommitResponse"
     public static let versions: ClosedRange<Int16> = 0...10
     public static let firstFlexibleVersion: Int16 = 8
-    public static let apiKey = WireAPI.offsetCommit
+    public static let apiKey = APIKey.offsetCommit
     public static let minimumByteCount = 4
 
     /// In versions 3+, left out where a version lacks it.

@@ -9,7 +9,7 @@ public struct OffsetDeleteRequest: RequestMessage {
     public static let name: StaticString = "OffsetDeleteRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = Int16.max
-    public static let apiKey = WireAPI.offsetDelete
+    public static let apiKey = APIKey.offsetDelete
     /// What answers it.
     public typealias Response = OffsetDeleteResponse
     public static let minimumByteCount = 6
@@ -120,7 +120,7 @@ public struct OffsetDeleteResponse: ResponseMessage {
     public static let name: StaticString = "OffsetDeleteResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = Int16.max
-    public static let apiKey = WireAPI.offsetDelete
+    public static let apiKey = APIKey.offsetDelete
     public static let minimumByteCount = 10
 
     /// In all versions.

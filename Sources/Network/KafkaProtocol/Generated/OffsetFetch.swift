@@ -11,7 +11,7 @@ public struct OffsetFetchRequest: RequestMessage {
     public static let name: StaticString = "OffsetFetchRequest"
     public static let versions: ClosedRange<Int16> = 0...10
     public static let firstFlexibleVersion: Int16 = 6
-    public static let apiKey = WireAPI.offsetFetch
+    public static let apiKey = APIKey.offsetFetch
     /// What answers it.
     public typealias Response = OffsetFetchResponse
     public static let minimumByteCount = 3
@@ -252,7 +252,7 @@ public struct OffsetFetchResponse: ResponseMessage {
     public static let name: StaticString = "OffsetFetchResponse"
     public static let versions: ClosedRange<Int16> = 0...10
     public static let firstFlexibleVersion: Int16 = 6
-    public static let apiKey = WireAPI.offsetFetch
+    public static let apiKey = APIKey.offsetFetch
     public static let minimumByteCount = 4
 
     /// In versions 3+, left out where a version lacks it.

@@ -10,7 +10,7 @@ public struct OffsetForLeaderEpochRequest: RequestMessage {
     public static let name: StaticString = "OffsetForLeaderEpochRequest"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.offsetForLeaderEpoch
+    public static let apiKey = APIKey.offsetForLeaderEpoch
     /// What answers it.
     public typealias Response = OffsetForLeaderEpochResponse
     public static let minimumByteCount = 4
@@ -168,7 +168,7 @@ public struct OffsetForLeaderEpochResponse: ResponseMessage {
     public static let name: StaticString = "OffsetForLeaderEpochResponse"
     public static let versions: ClosedRange<Int16> = 0...4
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.offsetForLeaderEpoch
+    public static let apiKey = APIKey.offsetForLeaderEpoch
     public static let minimumByteCount = 4
 
     /// In versions 2+, left out where a version lacks it.

@@ -11,7 +11,7 @@ public struct ProduceRequest: RequestMessage {
     public static let name: StaticString = "ProduceRequest"
     public static let versions: ClosedRange<Int16> = 0...13
     public static let firstFlexibleVersion: Int16 = 9
-    public static let apiKey = WireAPI.produce
+    public static let apiKey = APIKey.produce
     /// What answers it.
     public typealias Response = ProduceResponse
     public static let minimumByteCount = 9
@@ -165,7 +165,7 @@ public struct ProduceResponse: ResponseMessage {
     public static let name: StaticString = "ProduceResponse"
     public static let versions: ClosedRange<Int16> = 0...13
     public static let firstFlexibleVersion: Int16 = 9
-    public static let apiKey = WireAPI.produce
+    public static let apiKey = APIKey.produce
     public static let minimumByteCount = 4
 
     /// In all versions.

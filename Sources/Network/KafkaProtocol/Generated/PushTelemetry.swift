@@ -10,7 +10,7 @@ public struct PushTelemetryRequest: RequestMessage {
     public static let name: StaticString = "PushTelemetryRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.pushTelemetry
+    public static let apiKey = APIKey.pushTelemetry
     /// What answers it.
     public typealias Response = PushTelemetryResponse
     public static let minimumByteCount = 24
@@ -76,7 +76,7 @@ public struct PushTelemetryResponse: ResponseMessage {
     public static let name: StaticString = "PushTelemetryResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.pushTelemetry
+    public static let apiKey = APIKey.pushTelemetry
     public static let minimumByteCount = 7
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ReadReplicaRequest: RequestMessage {
     public static let name: StaticString = "ReadReplicaRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readReplica
+    public static let apiKey = APIKey.readReplica
     /// What answers it.
     public typealias Response = ReadReplicaResponse
     public static let minimumByteCount = 33
@@ -69,7 +69,7 @@ public struct ReadReplicaResponse: ResponseMessage {
     public static let name: StaticString = "ReadReplicaResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readReplica
+    public static let apiKey = APIKey.readReplica
     public static let minimumByteCount = 33
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ReadSchemasRequest: RequestMessage {
     public static let name: StaticString = "ReadSchemasRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readSchemas
+    public static let apiKey = APIKey.readSchemas
     /// What answers it.
     public typealias Response = ReadSchemasResponse
     public static let minimumByteCount = 29
@@ -62,7 +62,7 @@ public struct ReadSchemasResponse: ResponseMessage {
     public static let name: StaticString = "ReadSchemasResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readSchemas
+    public static let apiKey = APIKey.readSchemas
     public static let minimumByteCount = 13
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ReadShareGroupStateRequest: RequestMessage {
     public static let name: StaticString = "ReadShareGroupStateRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readShareGroupState
+    public static let apiKey = APIKey.readShareGroupState
     /// What answers it.
     public typealias Response = ReadShareGroupStateResponse
     public static let minimumByteCount = 3
@@ -145,7 +145,7 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
     public static let name: StaticString = "ReadShareGroupStateResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readShareGroupState
+    public static let apiKey = APIKey.readShareGroupState
     public static let minimumByteCount = 2
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ReadShareGroupStateSummaryRequest: RequestMessage {
     public static let name: StaticString = "ReadShareGroupStateSummaryRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readShareGroupStateSummary
+    public static let apiKey = APIKey.readShareGroupStateSummary
     /// What answers it.
     public typealias Response = ReadShareGroupStateSummaryResponse
     public static let minimumByteCount = 3
@@ -145,7 +145,7 @@ public struct ReadShareGroupStateSummaryResponse: ResponseMessage {
     public static let name: StaticString = "ReadShareGroupStateSummaryResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.readShareGroupStateSummary
+    public static let apiKey = APIKey.readShareGroupStateSummary
     public static let minimumByteCount = 2
 
     /// In all versions.

@@ -11,7 +11,7 @@ public struct RegisterLossesRequest: RequestMessage {
     public static let name: StaticString = "RegisterLossesRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.registerLosses
+    public static let apiKey = APIKey.registerLosses
     /// What answers it.
     public typealias Response = RegisterLossesResponse
     public static let minimumByteCount = 14
@@ -145,7 +145,7 @@ public struct RegisterLossesResponse: ResponseMessage {
     public static let name: StaticString = "RegisterLossesResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.registerLosses
+    public static let apiKey = APIKey.registerLosses
     public static let minimumByteCount = 8
 
     /// In all versions.

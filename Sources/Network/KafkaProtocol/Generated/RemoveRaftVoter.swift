@@ -10,7 +10,7 @@ public struct RemoveRaftVoterRequest: RequestMessage {
     public static let name: StaticString = "RemoveRaftVoterRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.removeRaftVoter
+    public static let apiKey = APIKey.removeRaftVoter
     /// What answers it.
     public typealias Response = RemoveRaftVoterResponse
     public static let minimumByteCount = 22
@@ -62,7 +62,7 @@ public struct RemoveRaftVoterResponse: ResponseMessage {
     public static let name: StaticString = "RemoveRaftVoterResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.removeRaftVoter
+    public static let apiKey = APIKey.removeRaftVoter
     public static let minimumByteCount = 8
 
     /// In all versions.

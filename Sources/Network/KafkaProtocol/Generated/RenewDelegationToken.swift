@@ -9,7 +9,7 @@ public struct RenewDelegationTokenRequest: RequestMessage {
     public static let name: StaticString = "RenewDelegationTokenRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.renewDelegationToken
+    public static let apiKey = APIKey.renewDelegationToken
     /// What answers it.
     public typealias Response = RenewDelegationTokenResponse
     public static let minimumByteCount = 10
@@ -58,7 +58,7 @@ public struct RenewDelegationTokenResponse: ResponseMessage {
     public static let name: StaticString = "RenewDelegationTokenResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.renewDelegationToken
+    public static let apiKey = APIKey.renewDelegationToken
     public static let minimumByteCount = 14
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct ReplicaStreamRequest: RequestMessage {
     public static let name: StaticString = "ReplicaStreamRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.replicaStream
+    public static let apiKey = APIKey.replicaStream
     /// What answers it.
     public typealias Response = ReplicaStreamResponse
     public static let minimumByteCount = 38
@@ -98,7 +98,7 @@ public struct ReplicaStreamResponse: ResponseMessage {
     public static let name: StaticString = "ReplicaStreamResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.replicaStream
+    public static let apiKey = APIKey.replicaStream
     public static let minimumByteCount = 3
 
     /// In all versions.

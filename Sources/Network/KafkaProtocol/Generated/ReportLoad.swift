@@ -11,7 +11,7 @@ public struct ReportLoadRequest: RequestMessage {
     public static let name: StaticString = "ReportLoadRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.reportLoad
+    public static let apiKey = APIKey.reportLoad
     /// What answers it.
     public typealias Response = ReportLoadResponse
     public static let minimumByteCount = 42
@@ -296,7 +296,7 @@ public struct ReportLoadResponse: ResponseMessage {
     public static let name: StaticString = "ReportLoadResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.reportLoad
+    public static let apiKey = APIKey.reportLoad
     public static let minimumByteCount = 17
 
     /// In all versions.

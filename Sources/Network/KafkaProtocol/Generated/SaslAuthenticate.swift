@@ -9,7 +9,7 @@ public struct SaslAuthenticateRequest: RequestMessage {
     public static let name: StaticString = "SaslAuthenticateRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.saslAuthenticate
+    public static let apiKey = APIKey.saslAuthenticate
     /// What answers it.
     public typealias Response = SaslAuthenticateResponse
     public static let minimumByteCount = 2
@@ -51,7 +51,7 @@ public struct SaslAuthenticateResponse: ResponseMessage {
     public static let name: StaticString = "SaslAuthenticateResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 2
-    public static let apiKey = WireAPI.saslAuthenticate
+    public static let apiKey = APIKey.saslAuthenticate
     public static let minimumByteCount = 8
 
     /// In all versions.

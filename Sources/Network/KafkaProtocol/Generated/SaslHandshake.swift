@@ -9,7 +9,7 @@ public struct SaslHandshakeRequest: RequestMessage {
     public static let name: StaticString = "SaslHandshakeRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = Int16.max
-    public static let apiKey = WireAPI.saslHandshake
+    public static let apiKey = APIKey.saslHandshake
     /// What answers it.
     public typealias Response = SaslHandshakeResponse
     public static let minimumByteCount = 2
@@ -42,7 +42,7 @@ public struct SaslHandshakeResponse: ResponseMessage {
     public static let name: StaticString = "SaslHandshakeResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = Int16.max
-    public static let apiKey = WireAPI.saslHandshake
+    public static let apiKey = APIKey.saslHandshake
     public static let minimumByteCount = 6
 
     /// In all versions.

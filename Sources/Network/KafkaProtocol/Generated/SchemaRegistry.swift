@@ -9,7 +9,7 @@ public struct SchemaRegistryRequest: RequestMessage {
     public static let name: StaticString = "SchemaRegistryRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.schemaRegistry
+    public static let apiKey = APIKey.schemaRegistry
     /// What answers it.
     public typealias Response = SchemaRegistryResponse
     public static let minimumByteCount = 6
@@ -123,7 +123,7 @@ public struct SchemaRegistryResponse: ResponseMessage {
     public static let name: StaticString = "SchemaRegistryResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.schemaRegistry
+    public static let apiKey = APIKey.schemaRegistry
     public static let minimumByteCount = 11
 
     /// In all versions.

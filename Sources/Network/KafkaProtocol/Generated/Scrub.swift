@@ -12,7 +12,7 @@ public struct ScrubRequest: RequestMessage {
     public static let name: StaticString = "ScrubRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.scrub
+    public static let apiKey = APIKey.scrub
     /// What answers it.
     public typealias Response = ScrubResponse
     public static let minimumByteCount = 9
@@ -98,7 +98,7 @@ public struct ScrubResponse: ResponseMessage {
     public static let name: StaticString = "ScrubResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.scrub
+    public static let apiKey = APIKey.scrub
     public static let minimumByteCount = 10
 
     /// In all versions.

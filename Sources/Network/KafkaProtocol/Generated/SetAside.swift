@@ -10,7 +10,7 @@ public struct SetAsideRequest: RequestMessage {
     public static let name: StaticString = "SetAsideRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.setAside
+    public static let apiKey = APIKey.setAside
     /// What answers it.
     public typealias Response = SetAsideResponse
     public static let minimumByteCount = 19
@@ -69,7 +69,7 @@ public struct SetAsideResponse: ResponseMessage {
     public static let name: StaticString = "SetAsideResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.setAside
+    public static let apiKey = APIKey.setAside
     public static let minimumByteCount = 26
 
     /// In all versions.

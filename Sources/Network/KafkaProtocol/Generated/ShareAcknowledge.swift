@@ -11,7 +11,7 @@ public struct ShareAcknowledgeRequest: RequestMessage {
     public static let name: StaticString = "ShareAcknowledgeRequest"
     public static let versions: ClosedRange<Int16> = 1...2
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareAcknowledge
+    public static let apiKey = APIKey.shareAcknowledge
     /// What answers it.
     public typealias Response = ShareAcknowledgeResponse
     public static let minimumByteCount = 8
@@ -228,7 +228,7 @@ public struct ShareAcknowledgeResponse: ResponseMessage {
     public static let name: StaticString = "ShareAcknowledgeResponse"
     public static let versions: ClosedRange<Int16> = 1...2
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareAcknowledge
+    public static let apiKey = APIKey.shareAcknowledge
     public static let minimumByteCount = 10
 
     /// In all versions.

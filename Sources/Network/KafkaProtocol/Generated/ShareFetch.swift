@@ -11,7 +11,7 @@ public struct ShareFetchRequest: RequestMessage {
     public static let name: StaticString = "ShareFetchRequest"
     public static let versions: ClosedRange<Int16> = 1...2
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareFetch
+    public static let apiKey = APIKey.shareFetch
     /// What answers it.
     public typealias Response = ShareFetchResponse
     public static let minimumByteCount = 29
@@ -321,7 +321,7 @@ public struct ShareFetchResponse: ResponseMessage {
     public static let name: StaticString = "ShareFetchResponse"
     public static let versions: ClosedRange<Int16> = 1...2
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareFetch
+    public static let apiKey = APIKey.shareFetch
     public static let minimumByteCount = 14
 
     /// In all versions.

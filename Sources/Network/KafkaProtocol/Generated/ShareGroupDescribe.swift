@@ -10,7 +10,7 @@ public struct ShareGroupDescribeRequest: RequestMessage {
     public static let name: StaticString = "ShareGroupDescribeRequest"
     public static let versions: ClosedRange<Int16> = 1...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareGroupDescribe
+    public static let apiKey = APIKey.shareGroupDescribe
     /// What answers it.
     public typealias Response = ShareGroupDescribeResponse
     public static let minimumByteCount = 3
@@ -55,7 +55,7 @@ public struct ShareGroupDescribeResponse: ResponseMessage {
     public static let name: StaticString = "ShareGroupDescribeResponse"
     public static let versions: ClosedRange<Int16> = 1...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareGroupDescribe
+    public static let apiKey = APIKey.shareGroupDescribe
     public static let minimumByteCount = 6
 
     /// In all versions.

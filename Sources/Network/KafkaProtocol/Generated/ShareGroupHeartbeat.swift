@@ -10,7 +10,7 @@ public struct ShareGroupHeartbeatRequest: RequestMessage {
     public static let name: StaticString = "ShareGroupHeartbeatRequest"
     public static let versions: ClosedRange<Int16> = 1...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareGroupHeartbeat
+    public static let apiKey = APIKey.shareGroupHeartbeat
     /// What answers it.
     public typealias Response = ShareGroupHeartbeatResponse
     public static let minimumByteCount = 9
@@ -76,7 +76,7 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
     public static let name: StaticString = "ShareGroupHeartbeatResponse"
     public static let versions: ClosedRange<Int16> = 1...1
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.shareGroupHeartbeat
+    public static let apiKey = APIKey.shareGroupHeartbeat
     public static let minimumByteCount = 18
 
     /// In all versions.

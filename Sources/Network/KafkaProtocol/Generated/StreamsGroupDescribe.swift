@@ -11,7 +11,7 @@ public struct StreamsGroupDescribeRequest: RequestMessage {
     public static let name: StaticString = "StreamsGroupDescribeRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.streamsGroupDescribe
+    public static let apiKey = APIKey.streamsGroupDescribe
     /// What answers it.
     public typealias Response = StreamsGroupDescribeResponse
     public static let minimumByteCount = 3
@@ -69,7 +69,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
     public static let name: StaticString = "StreamsGroupDescribeResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.streamsGroupDescribe
+    public static let apiKey = APIKey.streamsGroupDescribe
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -11,7 +11,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
     public static let name: StaticString = "StreamsGroupHeartbeatRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.streamsGroupHeartbeat
+    public static let apiKey = APIKey.streamsGroupHeartbeat
     /// What answers it.
     public typealias Response = StreamsGroupHeartbeatResponse
     public static let minimumByteCount = 27
@@ -574,7 +574,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
     public static let name: StaticString = "StreamsGroupHeartbeatResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.streamsGroupHeartbeat
+    public static let apiKey = APIKey.streamsGroupHeartbeat
     public static let minimumByteCount = 34
 
     /// In all versions.

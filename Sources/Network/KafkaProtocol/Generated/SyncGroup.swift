@@ -9,7 +9,7 @@ public struct SyncGroupRequest: RequestMessage {
     public static let name: StaticString = "SyncGroupRequest"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.syncGroup
+    public static let apiKey = APIKey.syncGroup
     /// What answers it.
     public typealias Response = SyncGroupResponse
     public static let minimumByteCount = 9
@@ -153,7 +153,7 @@ public struct SyncGroupResponse: ResponseMessage {
     public static let name: StaticString = "SyncGroupResponse"
     public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 4
-    public static let apiKey = WireAPI.syncGroup
+    public static let apiKey = APIKey.syncGroup
     public static let minimumByteCount = 6
 
     /// In versions 1+, left out where a version lacks it.

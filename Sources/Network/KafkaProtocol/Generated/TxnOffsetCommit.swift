@@ -10,7 +10,7 @@ public struct TxnOffsetCommitRequest: RequestMessage {
     public static let name: StaticString = "TxnOffsetCommitRequest"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.txnOffsetCommit
+    public static let apiKey = APIKey.txnOffsetCommit
     /// What answers it.
     public typealias Response = TxnOffsetCommitResponse
     public static let minimumByteCount = 18
@@ -245,7 +245,7 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
     public static let name: StaticString = "TxnOffsetCommitResponse"
     public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 3
-    public static let apiKey = WireAPI.txnOffsetCommit
+    public static let apiKey = APIKey.txnOffsetCommit
     public static let minimumByteCount = 6
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct UnregisterBrokerRequest: RequestMessage {
     public static let name: StaticString = "UnregisterBrokerRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.unregisterBroker
+    public static let apiKey = APIKey.unregisterBroker
     /// What answers it.
     public typealias Response = UnregisterBrokerResponse
     public static let minimumByteCount = 5
@@ -47,7 +47,7 @@ public struct UnregisterBrokerResponse: ResponseMessage {
     public static let name: StaticString = "UnregisterBrokerResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.unregisterBroker
+    public static let apiKey = APIKey.unregisterBroker
     public static let minimumByteCount = 8
 
     /// In all versions.

@@ -9,7 +9,7 @@ public struct UnregisterControllerRequest: RequestMessage {
     public static let name: StaticString = "UnregisterControllerRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.unregisterController
+    public static let apiKey = APIKey.unregisterController
     /// What answers it.
     public typealias Response = UnregisterControllerResponse
     public static let minimumByteCount = 5
@@ -47,7 +47,7 @@ public struct UnregisterControllerResponse: ResponseMessage {
     public static let name: StaticString = "UnregisterControllerResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.unregisterController
+    public static let apiKey = APIKey.unregisterController
     public static let minimumByteCount = 8
 
     /// In all versions.

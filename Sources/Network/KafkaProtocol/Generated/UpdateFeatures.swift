@@ -9,7 +9,7 @@ public struct UpdateFeaturesRequest: RequestMessage {
     public static let name: StaticString = "UpdateFeaturesRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.updateFeatures
+    public static let apiKey = APIKey.updateFeatures
     /// What answers it.
     public typealias Response = UpdateFeaturesResponse
     public static let minimumByteCount = 6
@@ -137,7 +137,7 @@ public struct UpdateFeaturesResponse: ResponseMessage {
     public static let name: StaticString = "UpdateFeaturesResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.updateFeatures
+    public static let apiKey = APIKey.updateFeatures
     public static let minimumByteCount = 8
 
     /// In all versions.

@@ -11,7 +11,7 @@ public struct UpdateMirrorRequest: RequestMessage {
     public static let name: StaticString = "UpdateMirrorRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.updateMirror
+    public static let apiKey = APIKey.updateMirror
     /// What answers it.
     public typealias Response = UpdateMirrorResponse
     public static let minimumByteCount = 15
@@ -468,7 +468,7 @@ public struct UpdateMirrorResponse: ResponseMessage {
     public static let name: StaticString = "UpdateMirrorResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.updateMirror
+    public static let apiKey = APIKey.updateMirror
     public static let minimumByteCount = 16
 
     /// In all versions.

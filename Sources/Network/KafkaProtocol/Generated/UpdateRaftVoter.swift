@@ -10,7 +10,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
     public static let name: StaticString = "UpdateRaftVoterRequest"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.updateRaftVoter
+    public static let apiKey = APIKey.updateRaftVoter
     /// What answers it.
     public typealias Response = UpdateRaftVoterResponse
     public static let minimumByteCount = 32
@@ -176,7 +176,7 @@ public struct UpdateRaftVoterResponse: ResponseMessage {
     public static let name: StaticString = "UpdateRaftVoterResponse"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.updateRaftVoter
+    public static let apiKey = APIKey.updateRaftVoter
     public static let minimumByteCount = 7
 
     /// In all versions.

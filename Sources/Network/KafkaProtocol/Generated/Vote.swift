@@ -10,7 +10,7 @@ public struct VoteRequest: RequestMessage {
     public static let name: StaticString = "VoteRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.vote
+    public static let apiKey = APIKey.vote
     /// What answers it.
     public typealias Response = VoteResponse
     public static let minimumByteCount = 3
@@ -207,7 +207,7 @@ public struct VoteResponse: ResponseMessage {
     public static let name: StaticString = "VoteResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.vote
+    public static let apiKey = APIKey.vote
     public static let minimumByteCount = 4
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct WriteShareGroupStateRequest: RequestMessage {
     public static let name: StaticString = "WriteShareGroupStateRequest"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.writeShareGroupState
+    public static let apiKey = APIKey.writeShareGroupState
     /// What answers it.
     public typealias Response = WriteShareGroupStateResponse
     public static let minimumByteCount = 3
@@ -238,7 +238,7 @@ public struct WriteShareGroupStateResponse: ResponseMessage {
     public static let name: StaticString = "WriteShareGroupStateResponse"
     public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
-    public static let apiKey = WireAPI.writeShareGroupState
+    public static let apiKey = APIKey.writeShareGroupState
     public static let minimumByteCount = 2
 
     /// In all versions.

@@ -10,7 +10,7 @@ public struct WriteTxnMarkersRequest: RequestMessage {
     public static let name: StaticString = "WriteTxnMarkersRequest"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.writeTxnMarkers
+    public static let apiKey = APIKey.writeTxnMarkers
     /// What answers it.
     public typealias Response = WriteTxnMarkersResponse
     public static let minimumByteCount = 2
@@ -183,7 +183,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
     public static let name: StaticString = "WriteTxnMarkersResponse"
     public static let versions: ClosedRange<Int16> = 0...2
     public static let firstFlexibleVersion: Int16 = 1
-    public static let apiKey = WireAPI.writeTxnMarkers
+    public static let apiKey = APIKey.writeTxnMarkers
     public static let minimumByteCount = 2
 
     /// In all versions.

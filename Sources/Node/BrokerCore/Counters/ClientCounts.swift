@@ -17,7 +17,7 @@ package struct ClientCounts: Sendable {
     }
 
     @inline(__always)
-    mutating func addRequest(_ api: WireAPI?, byteCount: Int) {
+    mutating func addRequest(_ api: APIKey?, byteCount: Int) {
         switch api {
         case .produce: self[.produceRequests] &+= 1
         case .fetch, .shareFetch: self[.fetchRequests] &+= 1

@@ -152,7 +152,7 @@ package struct LaneClients {
     }
 
     @inline(__always)
-    mutating func noteRequest(_ api: WireAPI?, byteCount: Int, _ number: ClientNumber) {
+    mutating func noteRequest(_ api: APIKey?, byteCount: Int, _ number: ClientNumber) {
         table.counts[number.index].addRequest(api, byteCount: byteCount)
     }
 

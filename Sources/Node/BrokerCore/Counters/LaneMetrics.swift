@@ -157,7 +157,7 @@ package final class LaneMetrics {
 
     /// A request is taken up.
     /// - Parameter arrival: when the lane's turn began.
-    func noteStart(_ api: WireAPI, arrival: UInt64, byteCount: Int, _ client: ClientNumber) {
+    func noteStart(_ api: APIKey, arrival: UInt64, byteCount: Int, _ client: ClientNumber) {
         // Produce is counted in one step with its batches.
         if api != .produce { clients.noteRequest(api, byteCount: byteCount, client) }
         let start = clock.start(turn: arrival)
@@ -225,7 +225,7 @@ package enum WaitStage: Int, CaseIterable {
     /// Fetch, for records that are not in the page cache.
     case load
 
-    package var api: WireAPI { self == .records || self == .load ? .fetch : .produce }
+    package var api: APIKey { self == .records || self == .load ? .fetch : .produce }
 }
 
 /// How errors are counted: there are no more combinations than APIs and codes.

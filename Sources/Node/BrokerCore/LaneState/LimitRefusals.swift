@@ -3,7 +3,7 @@ package import RaftController
 
 /// The latest requests of a lane that a limit has refused, for health. Times are on the lane's clock.
 package struct LimitRefusals {
-    package var fullGroup: (api: WireAPI?, time: UInt64)?
+    package var fullGroup: (api: APIKey?, time: UInt64)?
     /// By the names of internal topics.
     package private(set) var topics: [String: (reason: String, time: UInt64)] = [:]
 

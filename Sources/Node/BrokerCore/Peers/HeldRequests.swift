@@ -23,7 +23,7 @@ final class HeldRequests {
             self?.held.removeAll { $0.request.exchange === exchange }
             exchange.fail(
                 .timedOut(
-                    node: "\(request.node)", api: exchange.api.reportedKey,
+                    node: "\(request.node)", api: exchange.api,
                     milliseconds: exchange.milliseconds))
         }
         held.append((request: request, timer: timer))

@@ -224,7 +224,7 @@ package final class PeerLinks {
     }
 
     /// Logs the error code of another node's response, unless it is usual while leaders change.
-    package func noteRefusal(_ code: ErrorCode, of api: WireAPI) {
+    package func noteRefusal(_ code: ErrorCode, of api: APIKey) {
         if code == .none || code.isRetriable { return }
         // Other requests may be forwarded ones, which are denied for their client.
         if api == .fetch || api == .replicaStream,

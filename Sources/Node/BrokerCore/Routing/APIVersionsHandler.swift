@@ -107,7 +107,7 @@ package enum APIVersionsHandler {
         plain.respond(
             APIVersionsResponse(
                 errorCode: .unsupportedVersion,
-                apiKeys: versions.filter { $0.apiKey == WireAPI.apiVersions.rawValue }))
+                apiKeys: versions.filter { $0.apiKey == APIKey.apiVersions.rawValue }))
     }
 
     /// Letters and digits, with '-' and '.' between them (KIP-511).

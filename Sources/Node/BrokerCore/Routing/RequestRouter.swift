@@ -182,7 +182,7 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     /// Whether a request is not forwarded. A broker of Kafka, whose client ID is its node ID, looks for the
     /// active controller only after NOT_CONTROLLER.
-    private static func findsControllerItself(_ api: WireAPI, _ context: RequestContext) -> Bool {
+    private static func findsControllerItself(_ api: APIKey, _ context: RequestContext) -> Bool {
         (api == .brokerHeartbeat || api == .brokerRegistration) && Int32(context.caller.clientID) != nil
     }
 

@@ -61,7 +61,7 @@ struct SettingsChange: Sendable {
         let maximumByteCount = 1_000
         let reason = String(decoding: fullReason.utf8.prefix(maximumByteCount), as: UTF8.self)
         context.note("settings not changed", CommandRefusal(.invalidRequest, reason))
-        if context.header.rawAPIKey == WireAPI.alterConfigs.rawValue {
+        if context.header.rawAPIKey == APIKey.alterConfigs.rawValue {
             return context.respond(
                 AlterConfigsResponse(
                     responses: request.resources.map {

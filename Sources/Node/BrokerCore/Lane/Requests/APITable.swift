@@ -31,7 +31,7 @@ package final class ServedAPI: Sendable {
     package typealias Handler =
         @Sendable (RequestContext, BufferSlice, RequestFrame) throws(ProtocolError) -> Void
 
-    let key: WireAPI
+    let key: APIKey
     package let versions: ClosedRange<Int16>
     package let access: AccessRule
     package let traits: APITraits
@@ -42,7 +42,7 @@ package final class ServedAPI: Sendable {
 
     /// For a handler that decodes its requests, and checks all permissions.
     init(
-        _ key: WireAPI, _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
+        _ key: APIKey, _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
         decoding handle: @escaping Handler
     ) {
         self.key = key

@@ -22,7 +22,7 @@ final class ConnectionAuthentication {
     enum Input: CaseIterable {
         case versions, handshake, authenticate, other
 
-        init(_ key: WireAPI?) {
+        init(_ key: APIKey?) {
             switch key {
             case .apiVersions: self = .versions
             case .saslHandshake: self = .handshake

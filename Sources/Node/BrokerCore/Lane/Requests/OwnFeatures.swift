@@ -4,7 +4,7 @@ internal import RaftController
 /// The APIs of features that are off while Kafka runs a node of the cluster.
 enum OwnFeatures {
     /// The feature to which an API belongs, for messages; nil for APIs that work beside Kafka.
-    static func name(of api: WireAPI) -> String? {
+    static func name(of api: APIKey) -> String? {
         switch api {
         case .balance: "the balancer"
         case .schemaRegistry: "the schema registry"

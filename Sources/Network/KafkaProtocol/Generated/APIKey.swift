@@ -3,7 +3,7 @@
 // long because its tables have a line for each key up to the greatest.
 
 /// The APIs of Kafka's protocol. The raw value is what stands in request headers.
-public enum WireAPI: Int16, Hashable, Sendable, CaseIterable {
+public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case produce = 0
     case fetch = 1
     case listOffsets = 2
@@ -112,7 +112,7 @@ public enum WireAPI: Int16, Hashable, Sendable, CaseIterable {
     case setAside = 254
 }
 
-extension WireAPI {
+extension APIKey {
     /// Kafka's name for it, such as "Produce".
     public var name: String { Self.nameByKey[Int(rawValue)] }
 
