@@ -5,8 +5,8 @@ public struct Completeness: Equatable, Sendable {
     /// The reports that still hold.
     public private(set) var reports: [ReplicaReport] = []
 
-    /// A report holds until its broker is unfenced in a later epoch. dmq has reported again by then, and Kafka
-    /// would never withdraw it.
+    /// A report holds until its broker is unfenced in a later epoch. dmq has reported again by then, and
+    /// Kafka would never withdraw it.
     /// - Parameter arriving: a broker that is being unfenced.
     public init(of partition: PartitionImage, _ brokers: BrokersImage, arriving: Int32? = nil) {
         for var report in partition.reports {
