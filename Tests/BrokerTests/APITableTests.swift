@@ -16,7 +16,7 @@ extension APITable {
 /// What the API table declares. `AccessTests` has the answers to callers without permission.
 @Suite struct APITableTests {
     /// The permission for each API, as Kafka's documentation lists them. A new API needs a row.
-    private static let rules: [WireAPI: AccessRule] = [
+    private static let rules: [APIKey: AccessRule] = [
         .produce: .topic(.write), .fetch: .topic(.read).or(.cluster(.clusterAction)),
         .listOffsets: .topic(.describe), .metadata: .topic(.describe),
         .offsetCommit: .group(.read), .offsetFetch: .group(.describe), .offsetDelete: .group(.delete),
@@ -104,9 +104,7 @@ extension APITable {
         // A node that asks on its own behalf names neither.
         let broker = Caller(principal: Principal(name: "broker"), host: .ipv4Loopback, clientID: "node")
         #expect(Caller(EnvelopeRequest(requestPrincipal: nil), clientID: nil, sender: broker) == nil)
-        // The first release sends no principal.
-        let earlier = Caller(EnvelopeRequest(requestPrincipal: nil), clientID: nil, sender: sender)
-        #expect(earlier?.principal == .anonymous)
+        #expect(Caller(EnvelopeRequest(requestPrincipal: nil), clientID: nil, sender: sender) == nil)
         let own = try #require(Caller(EnvelopeRequest(), clientID: nil, sender: broker))
         #expect(own.host == broker.host && own.principal == broker.principal)
     }

@@ -24,15 +24,12 @@ struct ReassignmentTests {
     }
 
     private func move(
-        _ image: inout MetadataImage, to replicas: [Int32]?, allowsFactorChange: Bool = true,
-        policy: CommandPolicy = CommandPolicy(rules: .permissive)
+        _ image: inout MetadataImage, to replicas: [Int32]?, allowsFactorChange: Bool = true
     ) throws -> ErrorCode? {
         try image.run(
             AlterPartitionReassignments(
-                [.init(place, replicas: replicas)], allowsFactorChange: allowsFactorChange), policy: policy)[
-                0
-            ]
-            .refusal?.code
+                [.init(place, replicas: replicas)], allowsFactorChange: allowsFactorChange)
+        )[0].refusal?.code
     }
 
     /// Reports a new set of in-sync replicas, as the partition's leader does.
@@ -130,9 +127,6 @@ struct ReassignmentTests {
         #expect(try move(&image, to: []) == .invalidReplicaAssignment)
         #expect(try move(&image, to: [1, 1]) == .invalidReplicaAssignment)
         #expect(try move(&image, to: [9]) == .invalidReplicaAssignment)
-        var policy = CommandPolicy(rules: .permissive)
-        policy.copiesPartitions = false
-        #expect(try move(&image, to: [2], policy: policy) == .invalidReplicationFactor)
         try image.apply(.configuration(cordon(2)))
         #expect(try move(&image, to: [2]) == .invalidReplicaAssignment)
         let unknown = try image.run(
