@@ -105,7 +105,7 @@ let fuzzerDependencies: [Target.Dependency] = [
 ]
 
 // Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own;
-// tools/fuzz sets the variable and has the same files built as a program for libFuzzer.
+// tools/checks/fuzz sets the variable and has the same files built as a program for libFuzzer.
 let fuzzers: Target =
     Context.environment["DMQ_FUZZ"] == nil
     ? .testTarget(
@@ -157,8 +157,7 @@ let layers: [[Target]] = [
         library("AvroFormat", ["Base", "Names", "TextFormats", "SchemaFormat"]),
         library("ProtobufWire"),
         library("ProtobufFormat", ["Base", "Names", "ProtobufWire", "TextFormats", "SchemaFormat"]),
-        library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat", "CPCRE2"]),
-        library("OpenTelemetry", ["Names", "ProtobufWire", "RecordFormat"])),
+        library("JSONSchemaFormat", ["Base", "Names", "TextFormats", "SchemaFormat", "CPCRE2"])),
 
     // Record batches, the storage engine with its library, buckets and the formats in them.
     layer(
@@ -218,7 +217,7 @@ let layers: [[Target]] = [
         library("NodeReport", ["Base", "Names", "TextFormats", "SystemIO", "KafkaProtocol"]),
         library("Balancing", ["Base", "Names", "RecordFormat"])),
 
-    // Schemas, queues, groups, transactions and mirrors, as state machines without I/O.
+    // Schemas, queues, groups, transactions and mirrors as state machines, and telemetry's encoding. No I/O.
     layer(
         "Features",
         library(
@@ -227,6 +226,7 @@ let layers: [[Target]] = [
                 "Base", "Names", "TextFormats", "SchemaFormat", "AvroFormat", "ProtobufFormat",
                 "JSONSchemaFormat", "RecordFormat", "Security",
             ]),
+        library("OpenTelemetry", ["Names", "ProtobufWire", "RecordFormat"]),
         library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
         library(

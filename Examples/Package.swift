@@ -6,7 +6,7 @@ import PackageDescription
 //
 //     .package(url: "https://github.com/…/dmq.git", from: "…")
 //
-// Here it is the folder above, or the repository that tools/examples names. Without traits the client needs
+// Here it is the folder above, or the one that tools/checks/examples names. Without traits the client needs
 // only OpenSSL; `traits: ["LZ4", "Zstd"]` would add these codecs.
 let dmq: Package.Dependency =
     if let url = Context.environment["DMQ_REPOSITORY"], let version = Context.environment["DMQ_VERSION"] {

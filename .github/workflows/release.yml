@@ -26,7 +26,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: tools/release "$GITHUB_REF_NAME" --output release
+      - run: tools/maintenance/release "$GITHUB_REF_NAME" --output release
       - uses: actions/upload-artifact@v4
         with:
           name: dmq-${{ github.ref_name }}

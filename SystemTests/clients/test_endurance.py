@@ -1,4 +1,4 @@
-"""Kills brokers, and sends them invalid requests, for seconds. tools/endure takes minutes."""
+"""Kills brokers, and sends them invalid requests, for seconds. tools/checks/endure takes minutes."""
 
 from functools import partial
 

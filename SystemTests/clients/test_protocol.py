@@ -87,7 +87,7 @@ def test_the_manual_lists_the_versions_that_are_served(system):
 def test_the_manual_lists_the_versions_of_the_tested_clients():
     page = (ROOT / "docs/reference/compatibility.md").read_text()
     pinned = dict(re.findall(r"(\S+)==(\S+)", (ROOT / "tools/python-environment").read_text()))
-    pinned.update(re.findall(r"(kafka-clients)-([\d.]+)", (ROOT / "tools/java-client").read_text()))
+    pinned.update(re.findall(r"(kafka-clients)-([\d.]+)", (ROOT / "tools/testing/java-client").read_text()))
     for name in ("kafka-clients", "confluent-kafka", "kafka-python", "aiokafka", "kio"):
         assert f"| {name} {pinned[name]}" in page
 

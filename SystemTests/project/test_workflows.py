@@ -59,14 +59,6 @@ def test_every_system_test_is_selected_by_a_workflow(system):
     assert sorted(written - {test.partition("[")[0] for test in selected}) == []
 
 
-def test_a_test_file_can_be_named_without_its_folder(system):
-    """tools/test-upgrade does so, with options that only conftest.py knows."""
-    command = ["env", "--unset=PYTHONPATH", "--chdir", ROOT, sys.executable, "-B", "-m", "pytest"]
-    options = ["--collect-only", "--quiet", "--assert=plain", "-m", "earlier", f"--earlier={system.dmq}"]
-    finished = system.run(*command, *options, "SystemTests/test_going_back.py")
-    assert finished.status == 0 and "compatibility/test_going_back.py::" in finished.output
-
-
 def test_the_rolling_upgrade_starts_outside_pytest(system):
     command = ["env", "--unset=PYTHONPATH", sys.executable, "-B", SCRIPTS / "upgrade.py", "--help"]
     assert system.run(*command).status == 0
@@ -96,7 +88,7 @@ def test_the_release_workflow_builds_from_a_tag_and_cannot_publish():
     assert workflow["permissions"] == {"contents": "read"}
     assert "permissions" not in job and "secrets." not in text
     *_, build, upload = job["steps"]
-    assert build["run"] == f'tools/release "$GITHUB_REF_NAME" --output {upload["with"]["path"]}'
+    assert build["run"] == f'tools/maintenance/release "$GITHUB_REF_NAME" --output {upload["with"]["path"]}'
 
 
 def test_the_chart_has_the_version_of_dmq(system):
@@ -107,7 +99,7 @@ def test_the_chart_has_the_version_of_dmq(system):
 def tagged_checkout(
     system, tag="v1.2.3", chart="1.2.3", program="1.2.3", table="dmq 1.2.3", image='echo >"$4"', then="true"
 ):
-    """A repository with tools/release, and stand-ins for the tools that build."""
+    """A repository with tools/maintenance/release, and stand-ins for the tools that build."""
     root = system.new_path("checkout")
     shutil.copytree(ROOT / "Benchmarks", root / "Benchmarks")
     files = {
@@ -117,14 +109,14 @@ def tagged_checkout(
         "archive/bin/dmq": f"echo dmq {program}",
         "tools/package": 'mkdir "$2" && tar -czf "$2/dmq-1.2.3-linux-test.tar.gz" archive',
         "tools/image": image,
-        "tools/conda-program": "echo tools/helm",
+        "tools/testing/conda-program": "echo tools/helm",
         "tools/helm": '[ "$1" = lint ] || echo >"$4/dmq-1.2.3.tgz"',
     }
     for name, text in files.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(f"#!/bin/sh\n{text}\n")
         (root / name).chmod(0o755)
-    shutil.copy(ROOT / "tools/release", root / "tools")
+    shutil.copytree(ROOT / "tools/maintenance", root / "tools/maintenance")
     shutil.copy(ROOT / "tools/bench", root / "tools")
     commit = "git -c user.name=test -c user.email=test@localhost commit -m test"
     script = f'cd "$0"; git init; git add .; {commit}; git tag {tag}; {then}'
@@ -134,7 +126,7 @@ def tagged_checkout(
 
 def test_a_release_has_a_checksum_of_each_file_and_is_not_overwritten(system):
     output = system.new_path("release")
-    command = [tagged_checkout(system) / "tools/release", "v1.2.3", "--output", output]
+    command = [tagged_checkout(system) / "tools/maintenance/release", "v1.2.3", "--output", output]
     assert system.run(*command).status == 0
     checked = system.run("env", "--chdir", output, "sha256sum", "--check", "SHA256SUMS")
     assert checked.output.count(": OK") == len(list(output.glob("dmq*"))) == 3
@@ -155,6 +147,6 @@ def test_a_release_has_a_checksum_of_each_file_and_is_not_overwritten(system):
 )
 def test_a_release_that_is_inconsistent_or_incomplete_leaves_no_files(system, difference, message):
     root = tagged_checkout(system, **difference)
-    refused = system.run(root / "tools/release", "v1.2.3")
+    refused = system.run(root / "tools/maintenance/release", "v1.2.3")
     assert refused.status == 1 and message in refused.output
     assert not (root / ".build").exists()

@@ -1,4 +1,4 @@
-"""The library DMQLog in a process that is killed. tools/examples does the same from an outside package."""
+"""The library DMQLog in a process that is killed. tools/checks/examples does so from another package."""
 
 import re
 

@@ -13,7 +13,7 @@ private func withInputPath(_ body: (String) async -> Bool) async {
     if await body(path) {
         try? FileManager.default.removeItem(atPath: path)
     } else {
-        Issue.record("the last input is kept; run it alone with: tools/fuzz NAME \(path)")
+        Issue.record("the last input is kept; run it alone with: tools/checks/fuzz NAME \(path)")
     }
 }
 

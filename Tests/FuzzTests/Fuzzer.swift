@@ -4,7 +4,7 @@
 /// fine. What is not: a trap, an endless loop, memory out of proportion to the input, or an invariant that
 /// does not hold (report it with `invariant`, or throw `FuzzFailure`, which stands apart from a refusal).
 struct Fuzzer: Sendable {
-    /// What `tools/fuzz NAME` calls it: lower case words with hyphens.
+    /// What `tools/checks/fuzz NAME` calls it: lower case words with hyphens.
     let name: String
     /// Good inputs to start from; mutations of them reach deeper than random bytes.
     let seeds: @Sendable () -> [[UInt8]]

@@ -1,4 +1,4 @@
-/// All fuzzers. CI runs each of them briefly, and `tools/fuzz NAME` runs one under libFuzzer.
+/// All fuzzers. CI runs each of them briefly, and `tools/checks/fuzz NAME` runs one under libFuzzer.
 let allFuzzers: [Fuzzer] =
     commandLineFuzzers + producerFuzzers + recordFuzzers + formatFuzzers + messageFuzzers + settingsFuzzers
     + storeFuzzers + bucketFuzzers + mirrorFuzzers + streamFuzzers + protobufFuzzers + jsonSchemaFuzzers

@@ -6,8 +6,8 @@ import Testing
     private static let path = URL(filePath: #filePath).deletingLastPathComponent()
         .appending(path: "../../docs/reference/configuration.md")
 
-    /// With `DMQ_REWRITE_PAGES` set the page is written anew, which is what tools/configuration does.
-    @Test("docs/reference/configuration.md has the tables as they are now; tools/configuration writes them")
+    /// With `DMQ_REWRITE_PAGES` set the page is written anew, as by tools/maintenance/configuration.
+    @Test("configuration.md has the current tables; tools/maintenance/configuration writes them")
     func current() throws {
         let page = try String(contentsOf: Self.path, encoding: .utf8)
         let updated = SettingsPage.updated(page)
@@ -15,7 +15,7 @@ import Testing
             try updated.write(to: Self.path, atomically: true, encoding: .utf8)
         } else {
             let isCurrent = page == updated
-            #expect(isCurrent, "run tools/configuration")
+            #expect(isCurrent, "run tools/maintenance/configuration")
         }
         for table in SettingsPage.tables { #expect(page.contains("<!-- table: \(table) -->")) }
     }

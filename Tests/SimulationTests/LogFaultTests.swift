@@ -16,7 +16,7 @@ struct LogFaultTests {
         var testDescription: String { "seed \(seed)\(isCompacted ? ", compacted" : "")" }
     }
 
-    /// Of each kind; `tools/seeds` takes more.
+    /// Of each kind; `tools/checks/seeds` takes more.
     private static let workloadCount = Int(max(3, (Seeds.requestedCount ?? 0) / 2500))
 
     /// Three logs that are not compacted, and three whose compaction comes as far as putting a segment in the

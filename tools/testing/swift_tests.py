@@ -25,11 +25,11 @@ _ENVIRONMENT = {
     # Simulated disks and networks throw many errors, and the backtrace of each costs more than all else.
     "SWT_SWIFT_ERROR_BACKTRACING_ENABLED": "0",
     # A test of the crash report expects SIGBUS to end its process.
-    "TSAN_OPTIONS": f"handle_sigbus=0:suppressions={Path('tools/thread-sanitizer.txt').resolve()}",
+    "TSAN_OPTIONS": f"handle_sigbus=0:suppressions={Path('tools/testing/thread-sanitizer.txt').resolve()}",
     # The fuzzers run with bounded memory, which a large quarantine would use up. The search for leaks does
     # not see references that have an enumeration's tag in their upper bits; tests count what is left instead.
     "ASAN_OPTIONS": "quarantine_size_mb=4:thread_local_quarantine_size_kb=64:detect_leaks=0:handle_sigbus=0"
-    f":suppressions={Path('tools/address-sanitizer.txt').resolve()}",
+    f":suppressions={Path('tools/testing/address-sanitizer.txt').resolve()}",
 }
 
 

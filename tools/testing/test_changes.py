@@ -42,4 +42,4 @@ class SelectionTests(unittest.TestCase):
     def test_the_manifest_and_the_runner_affect_all(self):
         for file in ("Package.swift", "tools/testing/build.py", "tools/install"):
             self.assertTrue(changes.affects_all([Path(file)]), file)
-        self.assertFalse(changes.affects_all([Path("tools/test-backup")]))
+        self.assertFalse(changes.affects_all([Path("tools/checks/test-backup")]))

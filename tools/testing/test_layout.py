@@ -10,14 +10,9 @@ SYSTEM_TESTS = Path("SystemTests")
 FIXTURES = sorted(SYSTEM_TESTS.glob("fixtures/*.py"))
 SCRIPTS = sorted(SYSTEM_TESTS.glob("scripts/*.py"))
 TESTS = sorted(SYSTEM_TESTS.rglob("test_*.py"))
-# Releases have documented these paths, or have scripts that call them. New commands go into folders.
-RELEASED_COMMANDS = """
-    bench bench-client build check client-documentation client-interface client-symbols
-    conda-program configuration cross-check-messages cross-check-records earlier-release endure
-    examples fuzz image install java-client keystores monitoring-cost package python-environment
-    quickstart rdkafka-performance release schema seeds system-tests test test-backup test-packages
-    test-upgrade
-"""
+EVERYDAY_COMMANDS = {"bench", "build", "check", "install", "quickstart", "test"}
+# These scripts are older than the linters, and keep their names.
+OLD_COMMANDS = {"cross-check-messages", "cross-check-records", "test-packages", "test-upgrade"}
 
 
 def first_cells(table):
@@ -58,9 +53,11 @@ class LayoutTests(unittest.TestCase):
         }
         self.assertEqual(missing, set())
 
-    def test_the_commands_directly_in_tools_are_the_released_ones(self):
-        found = [tool.name for tool in sorted(Path("tools").iterdir()) if tool.is_file() and not tool.suffix]
-        self.assertEqual(found, RELEASED_COMMANDS.split())
+    def test_the_top_of_tools_has_only_everyday_commands_and_those_of_the_manual(self):
+        pages = [Path("README.md"), *Path("docs/guide").glob("*.md"), *Path("docs/reference").glob("*.md")]
+        shown = {name for page in pages for name in re.findall(r"tools/([\w-]+)", page.read_text())}
+        found = {tool.name for tool in Path("tools").iterdir() if tool.is_file()} - {"README.md"}
+        self.assertEqual(found - shown - EVERYDAY_COMMANDS - OLD_COMMANDS, set())
 
     def test_the_readme_of_the_tools_names_each(self):
         named = set(re.findall(r"`([\w./-]+)`", Path("tools/README.md").read_text()))

@@ -1,4 +1,4 @@
-"""tools/check and tools/earlier-release, in a repository whose other tools only note their calls."""
+"""tools/check and tools/testing/earlier-release, in a repository whose other tools only note their calls."""
 
 import os
 import re
@@ -24,8 +24,8 @@ class ScriptTests(unittest.TestCase):
             (self.root / "tools" / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / "tools" / name).write_text(STAND_IN)
             (self.root / "tools" / name).chmod(0o755)
-        for name in ("check", "earlier-release"):
-            shutil.copy(Path("tools", name), self.root / "tools")
+        for name in ("check", "testing/earlier-release"):
+            shutil.copy(Path("tools", name), self.root / "tools" / name)
         self.shell("echo .build >.gitignore && git init && git config user.name a && git config user.email a")
         self.commit = self.shell("git add . && git commit -qm a && git rev-parse --short HEAD").strip()
 
@@ -62,12 +62,13 @@ class ScriptTests(unittest.TestCase):
         self.shell("echo b >source; tools/check --status", status=1)
 
     def test_an_earlier_release_is_built_once_and_a_failed_build_is_not_kept(self):
-        self.shell("echo false >.build/on-swift; tools/earlier-release HEAD", status=1)
+        self.shell("echo false >.build/on-swift; tools/testing/earlier-release HEAD", status=1)
         (self.root / ".build/on-swift").write_text(
             'command -p install -D "$3/tools/check" "$3/.build/release/dmq"'
         )
-        program = self.shell("tools/earlier-release HEAD")
+        program = self.shell("tools/testing/earlier-release HEAD")
         self.assertIn("swift", self.calls)
         self.assertTrue(Path(program.strip()).is_file())
-        self.assertEqual(self.shell("git clone -q . other && other/tools/earlier-release HEAD"), program)
+        in_clone = self.shell("git clone -q . other && other/tools/testing/earlier-release HEAD")
+        self.assertEqual(in_clone, program)
         self.assertEqual(self.calls, [])

@@ -1,4 +1,4 @@
-// One fuzzer under libFuzzer; built only by tools/fuzz. The first argument names it, the rest
+// One fuzzer under libFuzzer; built only by tools/checks/fuzz. The first argument names it, the rest
 // is libFuzzer's.
 //
 //   dmq-fuzz list                    the names
