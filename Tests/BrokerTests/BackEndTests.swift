@@ -7,7 +7,7 @@ import Testing
 @testable import Broker
 @testable import BrokerCore
 
-/// What the kernel is asked with, for the network and the logs.
+/// The kernel interfaces through which a node writes its logs.
 struct BackEndTests {
     @Test(
         "A node writes, syncs, wakes who waits and starts again with either back end",
@@ -19,9 +19,7 @@ struct BackEndTests {
         ]
         do {
             let node = try TestNode(lanes: lanes, settings, in: directory)
-            for what in ["network back end chosen", "append queue chosen"] {
-                #expect(node.sink.lines(containing: what, "backend=\(backEnd)").count == 1)
-            }
+            #expect(node.sink.lines(containing: "append queue chosen", "backend=\(backEnd)").count == 1)
             let producer = try node.client()
             let consumer = try node.client()
             try producer.metadata(["events"])

@@ -105,21 +105,6 @@ struct SubmissionRingTests {
         }
     }
 
-    @Test("A request can be cancelled")
-    func cancel() throws {
-        let ring = try SubmissionRing(entries: 8)
-        let event = try EventDescriptor()
-        #expect(ring.prepareReadable(event.descriptor, userData: 1))
-        #expect(ring.prepareCancel(1, userData: 2))
-        var completions: [RingCompletion] = []
-        while ring.outstanding > 0 {
-            _ = try ring.submitAndWait(nanoseconds: nil)
-            completions += drain(ring)
-        }
-        #expect(Set(completions.map(\.userData)) == [1, 2])
-        #expect(completions.first { $0.userData == 1 }?.result == -ECANCELED)
-    }
-
     @Test("A second thread is refused")
     func secondThread() async throws {
         await #expect(processExitsWith: .success) {

@@ -6,13 +6,11 @@ import Testing
 
 @Suite("What bounds a connection")
 struct BoundsTests {
-    @Test(
-        "A frame that is too long is refused before it has memory, with peer and size in the log",
-        arguments: NetworkChoice.backEnds)
-    func oversize(_ backend: NetworkChoice) throws {
+    @Test("A frame that is too long is refused before it has memory, with peer and size in the log")
+    func oversize() throws {
         var settings = TransportSettings()
         settings.maximumFrameByteCount = 1000
-        let server = try HandTurnedServer(backend, settings: settings)
+        let server = try HandTurnedServer(settings: settings)
         let client = try server.connect()
         try client.send(TestClient.frame(Array(repeating: 1, count: 1000)), server)
         #expect(try client.frames(1, server).first?.count == 1000)
@@ -29,12 +27,12 @@ struct BoundsTests {
         #expect(lines.count == 1)
     }
 
-    @Test("A negative length ends the connection", arguments: NetworkChoice.backEnds)
-    func negative(_ backend: NetworkChoice) throws {
+    @Test("A negative length ends the connection")
+    func negative() throws {
         var reasons: [CloseReason] = []
         let handler = ScriptedHandler()
         handler.closed = { reasons.append($1) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send(TestClient.frame([7]) + [0xFF, 0xFF, 0xFF, 0xFE], server)
         try server.turn {
@@ -45,10 +43,8 @@ struct BoundsTests {
         #expect(reasons == [.badLength(-2)])
     }
 
-    @Test(
-        "As many requests are handled as may be in flight, and one more for each that is answered",
-        arguments: NetworkChoice.backEnds)
-    func inFlight(_ backend: NetworkChoice) throws {
+    @Test("As many requests are handled as may be in flight, and one more for each that is answered")
+    func inFlight() throws {
         var settings = TransportSettings()
         settings.requestsInFlightPerConnection = 5
         var waiting: [ResponseTicket] = []
@@ -58,7 +54,7 @@ struct BoundsTests {
             seen.append(frame.buffer.byte(at: frame.range.lowerBound))
             waiting.append(ticket)
         }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         let client = try server.connect()
         try client.send((0..<200).flatMap { TestClient.frame([UInt8($0)]) }, server)
         try server.turn { waiting.count == 5 }
@@ -75,10 +71,8 @@ struct BoundsTests {
         #expect(try client.frames(200, server) == (0..<200).map { [UInt8($0)] })
     }
 
-    @Test(
-        "Requests exceed the limit while an allowance has room, and give it back when they end",
-        arguments: NetworkChoice.backEnds)
-    func allowance(_ backend: NetworkChoice) throws {
+    @Test("Requests exceed the limit while an allowance has room, and give it back when they end")
+    func allowance() throws {
         var settings = TransportSettings()
         settings.requestsInFlightPerConnection = 5
         let allowance = RequestAllowance(limitByteCount: 1000)
@@ -88,7 +82,7 @@ struct BoundsTests {
             ticket.exceedRequestLimit(byteCount: 100, from: allowance)
             waiting.append(ticket)
         }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         func expectArrived(_ count: Int, usedByteCount: Int) throws {
             try server.turn { waiting.count >= count }
             for _ in 0..<20 { server.turn() }
@@ -109,10 +103,8 @@ struct BoundsTests {
         #expect(allowance.usedByteCount == 0)
     }
 
-    @Test(
-        "A peer that reads nothing is given no more than the bound, and all of it when it reads",
-        arguments: NetworkChoice.backEnds)
-    func peerNeverReads(_ backend: NetworkChoice) throws {
+    @Test("A peer that reads nothing is given no more than the bound, and all of it when it reads")
+    func peerNeverReads() throws {
         var settings = TransportSettings()
         settings.pendingOutByteCount = 300_000
         settings.socket = SocketOptions(sendBufferByteCount: 16384, receiveBufferByteCount: 16384)
@@ -123,7 +115,7 @@ struct BoundsTests {
             handled += 1
             ticket.complete(OutboundPayload(BufferSlice(IOBuffer(copying: body))))
         }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         let client = try server.connect()
         try client.send((0..<200).flatMap { _ in TestClient.frame([1]) }, server)
         var known = -1
@@ -140,10 +132,8 @@ struct BoundsTests {
         #expect(frames.allSatisfy { $0 == body })
     }
 
-    @Test(
-        "Responses that wait for an earlier one hold back further requests",
-        arguments: NetworkChoice.backEnds)
-    func heldResponses(_ backend: NetworkChoice) throws {
+    @Test("Responses that wait for an earlier one hold back further requests")
+    func heldResponses() throws {
         var settings = TransportSettings()
         settings.pendingOutByteCount = 300_000
         let body = Array(repeating: UInt8(9), count: 50_000)
@@ -154,7 +144,7 @@ struct BoundsTests {
             handled += 1
             if first == nil { first = ticket } else { ticket.complete(body) }
         }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         let client = try server.connect()
         try client.send((0..<100).flatMap { _ in TestClient.frame([1]) }, server)
         try server.turn { handled == 7 }
@@ -171,10 +161,8 @@ struct BoundsTests {
         func connectionEnded() { endCount += 1 }
     }
 
-    @Test(
-        "What is kept for a response counts as the connection's, and whoever keeps it hears of its end",
-        arguments: NetworkChoice.backEnds)
-    func holders(_ backend: NetworkChoice) throws {
+    @Test("What is kept for a response counts as the connection's, and whoever keeps it hears of its end")
+    func holders() throws {
         var settings = TransportSettings()
         settings.pendingOutByteCount = 1000
         var waiting: [(ticket: ResponseTicket, holder: Holder)] = []
@@ -184,7 +172,7 @@ struct BoundsTests {
             ticket.hold(holder, byteCount: 400)
             waiting.append((ticket, holder))
         }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         let client = try server.connect()
         try client.send((0..<10).flatMap { _ in TestClient.frame([1]) }, server)
         try server.turn { waiting.count == 3 }
@@ -200,10 +188,8 @@ struct BoundsTests {
         #expect(waiting.map(\.holder.endCount) == [0, 0, 1, 1, 1])
     }
 
-    @Test(
-        "When memory for responses is short, so many go who have much of it and take nothing as are needed",
-        arguments: NetworkChoice.backEnds)
-    func responseMemory(_ backend: NetworkChoice) throws {
+    @Test("When memory for responses is short, so many go who have much of it and take nothing as are needed")
+    func responseMemory() throws {
         var settings = TransportSettings()
         settings.pendingOutByteCount = 1 << 20
         settings.socket = SocketOptions(sendBufferByteCount: 16384, receiveBufferByteCount: 16384)
@@ -214,7 +200,7 @@ struct BoundsTests {
         }
         var reasons: [CloseReason] = []
         handler.closed = { reasons.append($1) }
-        let server = try HandTurnedServer(backend, settings: settings, responseMemory: 8 << 20, handler)
+        let server = try HandTurnedServer(settings: settings, responseMemory: 8 << 20, handler)
         let honest = try server.connect()
         func isServed() throws -> Bool {
             try honest.send(TestClient.frame([1, 2]), server)
@@ -239,15 +225,15 @@ struct BoundsTests {
         withExtendedLifetime([silent, [third]]) {}
     }
 
-    @Test("Requests wait for memory, and go on when it comes back", arguments: NetworkChoice.backEnds)
-    func memory(_ backend: NetworkChoice) throws {
+    @Test("Requests wait for memory, and go on when it comes back")
+    func memory() throws {
         var held: [(BufferSlice, ResponseTicket)] = []
         let handler = ScriptedHandler()
         handler.arrived = { held.append(($0, $1)) }
         let limit = 12 << 20
         var settings = TransportSettings()
         settings.maximumFrameByteCount = 2 << 20
-        let server = try HandTurnedServer(backend, settings: settings, requestMemory: limit, handler)
+        let server = try HandTurnedServer(settings: settings, requestMemory: limit, handler)
         #expect(server.lane.requestMemory.limitByteCount == limit)
         let memory = server.lane.requestMemory
         let clients = try (0..<4).map { _ in try server.connect() }
@@ -272,8 +258,8 @@ struct BoundsTests {
         #expect(answered == 12)
     }
 
-    @Test("Reading is put off for as long as a quota says", arguments: NetworkChoice.backEnds)
-    func pause(_ backend: NetworkChoice) throws {
+    @Test("Reading is put off for as long as a quota says")
+    func pause() throws {
         let handler = ScriptedHandler()
         var handled = 0
         handler.arrived = { frame, ticket in
@@ -281,7 +267,7 @@ struct BoundsTests {
             ticket.complete(copying: frame.bytes)
             ticket.connection.pauseReading(milliseconds: 250)
         }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send((0..<3).flatMap { TestClient.frame([UInt8($0)]) }, server)
         try server.turn { handled == 1 }
@@ -295,12 +281,10 @@ struct BoundsTests {
         #expect(try client.frames(3, server) == [[0], [1], [2]])
     }
 
-    @Test(
-        "Connections above the node's limit and the address's are refused with the setting's name",
-        arguments: NetworkChoice.backEnds)
-    func limits(_ backend: NetworkChoice) throws {
+    @Test("Connections above the node's limit and the address's are refused with the setting's name")
+    func limits() throws {
         var limits = ConnectionLimits.Settings(total: 3, perAddress: 2)
-        let server = try HandTurnedServer(backend, limits: limits)
+        let server = try HandTurnedServer(limits: limits)
         let first = try server.connect()
         let second = try server.connect()
         let refused = try TestClient(port: server.listener.address.port)
@@ -332,13 +316,11 @@ struct BoundsTests {
         withExtendedLifetime([second, third]) {}
     }
 
-    @Test(
-        "Connections that come too fast wait, or are refused by their address",
-        arguments: NetworkChoice.backEnds)
-    func rates(_ backend: NetworkChoice) throws {
+    @Test("Connections that come too fast wait, or are refused by their address")
+    func rates() throws {
         var limits = ConnectionLimits.Settings()
         limits.rate = 2
-        let server = try HandTurnedServer(backend, limits: limits)
+        let server = try HandTurnedServer(limits: limits)
         let clients = try (0..<5).map { _ in try TestClient(port: server.listener.address.port) }
         // Two are accepted at once, then one each half second; no connection is refused.
         try server.turn { server.lane.counters.connectionsOpened.value == 2 }

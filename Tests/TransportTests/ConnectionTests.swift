@@ -6,17 +6,17 @@ import Testing
 
 @Suite("Frames in, responses out")
 struct ConnectionTests {
-    @Test("A frame comes back", arguments: NetworkChoice.backEnds)
-    func echo(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("A frame comes back")
+    func echo() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         try client.send(TestClient.frame([1, 2, 3]), server)
         #expect(try client.frames(1, server) == [[1, 2, 3]])
     }
 
-    @Test("Frames of all sizes come back, whatever pieces they arrive in", arguments: NetworkChoice.backEnds)
-    func sizes(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("Frames of all sizes come back, whatever pieces they arrive in")
+    func sizes() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         var random = SeededGenerator(seed: 11)
         for round in 0..<60 {
@@ -39,14 +39,12 @@ struct ConnectionTests {
         }
     }
 
-    @Test(
-        "Responses keep the order of the requests, in whatever order they are completed",
-        arguments: NetworkChoice.backEnds)
-    func order(_ backend: NetworkChoice) throws {
+    @Test("Responses keep the order of the requests, in whatever order they are completed")
+    func order() throws {
         let handler = ScriptedHandler()
         nonisolated(unsafe) var waiting: [(BufferSlice, ResponseTicket)] = []
         handler.arrived = { waiting.append(($0, $1)) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         var random = SeededGenerator(seed: 5)
         for _ in 0..<50 {

@@ -5,11 +5,6 @@ import SystemIO
 
 @testable import Transport
 
-extension NetworkChoice {
-    /// All that `auto` may come to.
-    static let backEnds: [NetworkChoice] = [.ioUring, .epoll]
-}
-
 /// Answers every frame with the frame.
 final class EchoHandler: FrameHandler {
     func connectionOpened(_ connection: Connection) {}
@@ -41,7 +36,7 @@ final class HandTurnedServer {
     let handler: ScriptedHandler
 
     init(
-        _ backend: NetworkChoice, settings: TransportSettings = TransportSettings(),
+        settings: TransportSettings = TransportSettings(),
         limits: ConnectionLimits.Settings = ConnectionLimits.Settings(),
         http: (any HTTPHandler)? = nil, tls: TLSKeys? = nil, requestMemory: Int = 64 << 20,
         responseMemory: Int = 64 << 20, socketMemory: Int = .max, laneCount: Int = 1,
@@ -49,7 +44,6 @@ final class HandTurnedServer {
     ) throws {
         self.handler = handler
         var laneSettings = LaneSettings(laneCount: laneCount)
-        laneSettings.backend = backend
         laneSettings.requestMemoryByteCount = requestMemory
         laneSettings.responseMemoryByteCount = responseMemory
         laneSettings.socketMemoryByteCount = socketMemory

@@ -8,9 +8,9 @@ import Testing
 struct FirstBytesTests {
     @Test(
         "HTTP is answered with 404 and what there is instead, however the request arrives",
-        arguments: NetworkChoice.backEnds, [1, 3, 1000])
-    func http(_ backend: NetworkChoice, _ step: Int) throws {
-        let server = try HandTurnedServer(backend)
+        arguments: [1, 3, 1000])
+    func http(_ step: Int) throws {
+        let server = try HandTurnedServer()
         for method in ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH", "TRACE", "CONNECT"] {
             let client = try server.connect()
             var request = Array("\(method) / HTTP/1.1\r\nHost: x\r\n\r\nand a body".utf8)[...]
@@ -40,12 +40,10 @@ struct FirstBytesTests {
         func adopt(_ socket: Socket, listener: String) { sockets.withLock { $0.append((socket, listener)) } }
     }
 
-    @Test(
-        "Whoever serves HTTP gets the connection with nothing read from it", arguments: NetworkChoice.backEnds
-    )
-    func adopted(_ backend: NetworkChoice) throws {
+    @Test("Whoever serves HTTP gets the connection with nothing read from it")
+    func adopted() throws {
         let adopter = Adopter()
-        let server = try HandTurnedServer(backend, http: adopter)
+        let server = try HandTurnedServer(http: adopter)
         let client = try server.connect()
         try client.send(Array("GET /".utf8), server)
         try server.turn { adopter.sockets.withLock { $0.count } == 1 }
@@ -66,9 +64,9 @@ struct FirstBytesTests {
         #expect(try other.frames(1, server) == [[4]])
     }
 
-    @Test("TLS gets a line in the log that says what to do", arguments: NetworkChoice.backEnds)
-    func tls(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("TLS gets a line in the log that says what to do")
+    func tls() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         try client.send([0x16, 0x03, 0x01, 0x02, 0x00, 0x01], server)
         try server.turn {
@@ -95,9 +93,9 @@ struct FirstBytesTests {
         }
     }
 
-    @Test("A connection that says too little is given up in time", arguments: NetworkChoice.backEnds)
-    func tooFew(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("A connection that says too little is given up in time")
+    func tooFew() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         try client.send([0x47, 0x45], server)
         for _ in 0..<20 { server.turn() }
@@ -109,13 +107,13 @@ struct FirstBytesTests {
         #expect(client.received.isEmpty)
     }
 
-    @Test("A peer that connects and goes leaves nothing behind", arguments: NetworkChoice.backEnds)
-    func comeAndGo(_ backend: NetworkChoice) throws {
+    @Test("A peer that connects and goes leaves nothing behind")
+    func comeAndGo() throws {
         var opened = 0
         let handler = ScriptedHandler()
         handler.opened = { _ in opened += 1 }
         handler.closed = { _, _ in opened -= 1 }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         for round in 0..<50 {
             let client = try server.connect()
             if round % 2 == 0 { try client.send([0, 0], server) }
@@ -126,11 +124,9 @@ struct FirstBytesTests {
         #expect(server.listener.limits.count == 0)
     }
 
-    @Test(
-        "A connection within the process is like others, but not in the node's total",
-        arguments: NetworkChoice.backEnds)
-    func withinTheProcess(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend, limits: ConnectionLimits.Settings(total: 0, perAddress: 1))
+    @Test("A connection within the process is like others, but not in the node's total")
+    func withinTheProcess() throws {
+        let server = try HandTurnedServer(limits: ConnectionLimits.Settings(total: 0, perAddress: 1))
         let local = SocketAddress(.ipv4Loopback, port: 9)
         let peer = try SocketAddress(#require(HostAddress("192.0.2.7")), port: 7)
         let ends = try Socket.pair(local: local, peer: peer)

@@ -15,12 +15,11 @@ struct GroupTests {
         let sink = RecordingLogSink()
 
         init(
-            _ backend: NetworkChoice, lanes: Int,
+            lanes: Int,
             address: SocketAddress = SocketAddress(.ipv4Loopback, port: 0),
             makeHandler: @escaping @Sendable (Lane) -> any FrameHandler = { _ in EchoHandler() }
         ) throws {
             var settings = LaneSettings(laneCount: lanes)
-            settings.backend = backend
             group = try LaneGroup(settings, timeSource: SystemClock(), log: sink.logger())
             listener = try Listener(
                 ListenerConfiguration(name: "TEST", address: address), lanes: group,
@@ -62,10 +61,8 @@ struct GroupTests {
         return true
     }
 
-    @Test(
-        "Connections are spread evenly over the lanes, and each stays where it is",
-        arguments: NetworkChoice.backEnds)
-    func spread(_ backend: NetworkChoice) throws {
+    @Test("Connections are spread evenly over the lanes, and each stays where it is")
+    func spread() throws {
         final class IndexHandler: FrameHandler {
             func connectionOpened(_ connection: Connection) {}
             func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket) {
@@ -77,7 +74,7 @@ struct GroupTests {
             }
             func connectionClosed(_ connection: Connection, _ reason: CloseReason) {}
         }
-        let server = try RunningServer(backend, lanes: 3) { _ in IndexHandler() }
+        let server = try RunningServer(lanes: 3) { _ in IndexHandler() }
         let sockets = try (0..<12).map { _ in try Socket.connect(to: server.listener.address) }
         let first = try sockets.map { try exchange($0, [1])[0] }
         let second = try sockets.map { try exchange($0, [1])[0] }
@@ -85,8 +82,8 @@ struct GroupTests {
         for index in 0..<3 { #expect(first.filter { $0 == UInt8(index) }.count == 4) }
     }
 
-    @Test("A request may be answered from another lane", arguments: NetworkChoice.backEnds)
-    func crossLane(_ backend: NetworkChoice) throws {
+    @Test("A request may be answered from another lane")
+    func crossLane() throws {
         final class Hopping: FrameHandler {
             let target: @Sendable () -> Lane
             init(_ target: @escaping @Sendable () -> Lane) { self.target = target }
@@ -101,7 +98,7 @@ struct GroupTests {
             func connectionClosed(_ connection: Connection, _ reason: CloseReason) {}
         }
         let known = Locked<[Lane]>([])
-        let server = try RunningServer(backend, lanes: 2) { lane in
+        let server = try RunningServer(lanes: 2) { lane in
             Hopping { known.withLock { all in all[(lane.index + 1) % 2] } }
         }
         known.withLock { $0 = server.group.lanes }
@@ -124,14 +121,14 @@ struct GroupTests {
         #expect(error?.subject == "127.0.0.1:\(server.listener.address.port)")
     }
 
-    @Test("IPv6 works, and a listener at every address takes both", arguments: NetworkChoice.backEnds)
-    func ipv6(_ backend: NetworkChoice) throws {
-        let server = try RunningServer(backend, lanes: 1, address: SocketAddress(.ipv6Loopback, port: 0))
+    @Test("IPv6 works, and a listener at every address takes both")
+    func ipv6() throws {
+        let server = try RunningServer(lanes: 1, address: SocketAddress(.ipv6Loopback, port: 0))
         #expect(server.listener.address.description == "[::1]:\(server.listener.address.port)")
         let socket = try Socket.connect(to: server.listener.address)
         #expect(try exchange(socket, [6]) == [6])
 
-        let both = try RunningServer(backend, lanes: 1, address: SocketAddress(.any, port: 0))
+        let both = try RunningServer(lanes: 1, address: SocketAddress(.any, port: 0))
         let port = both.listener.address.port
         for host in [HostAddress.ipv4Loopback, .ipv6Loopback] {
             let socket = try Socket.connect(to: SocketAddress(host, port: port))
@@ -139,10 +136,8 @@ struct GroupTests {
         }
     }
 
-    @Test(
-        "Stopping answers what is in flight, and then ends the connections", arguments: NetworkChoice.backEnds
-    )
-    func drain(_ backend: NetworkChoice) throws {
+    @Test("Stopping answers what is in flight, and then ends the connections")
+    func drain() throws {
         final class Late: FrameHandler {
             func connectionOpened(_ connection: Connection) {}
             func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket) {
@@ -152,7 +147,7 @@ struct GroupTests {
                 #expect(reason == .shutdown)
             }
         }
-        let server = try RunningServer(backend, lanes: 2) { _ in Late() }
+        let server = try RunningServer(lanes: 2) { _ in Late() }
         let sockets = try (0..<4).map { _ in try Socket.connect(to: server.listener.address) }
         for socket in sockets {
             try socket.send(BufferSlice(IOBuffer(copying: TestClient.frame([1]) + TestClient.frame([2]))))
@@ -169,8 +164,8 @@ struct GroupTests {
         #expect(server.listener.limits.count == 0)
     }
 
-    @Test("A lane without connections goes on while another needs it", arguments: NetworkChoice.backEnds)
-    func drainTogether(_ backend: NetworkChoice) throws {
+    @Test("A lane without connections goes on while another needs it")
+    func drainTogether() throws {
         final class Dependent: FrameHandler {
             let lanes: Locked<[Lane]>
             init(_ lanes: Locked<[Lane]>) { self.lanes = lanes }
@@ -186,7 +181,7 @@ struct GroupTests {
             func connectionClosed(_ connection: Connection, _ reason: CloseReason) {}
         }
         let lanes = Locked<[Lane]>([])
-        let server = try RunningServer(backend, lanes: 2) { _ in Dependent(lanes) }
+        let server = try RunningServer(lanes: 2) { _ in Dependent(lanes) }
         lanes.withLock { $0 = server.group.lanes }
         defer { lanes.withLock { $0 = [] } }
         let socket = try Socket.connect(to: server.listener.address)
@@ -197,14 +192,14 @@ struct GroupTests {
         #expect(try receiveFrame(socket) == [1])
     }
 
-    @Test("What is not answered by the deadline is not waited for", arguments: NetworkChoice.backEnds)
-    func drainDeadline(_ backend: NetworkChoice) throws {
+    @Test("What is not answered by the deadline is not waited for")
+    func drainDeadline() throws {
         final class Never: FrameHandler {
             func connectionOpened(_ connection: Connection) {}
             func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket) {}
             func connectionClosed(_ connection: Connection, _ reason: CloseReason) {}
         }
-        let server = try RunningServer(backend, lanes: 1) { _ in Never() }
+        let server = try RunningServer(lanes: 1) { _ in Never() }
         let socket = try Socket.connect(to: server.listener.address)
         try socket.send(BufferSlice(IOBuffer(copying: TestClient.frame([1]))))
         while server.group.lanes[0].counters.requests.value < 1 {}

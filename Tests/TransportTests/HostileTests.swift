@@ -6,13 +6,11 @@ import Testing
 
 @Suite("Hostile peers")
 struct HostileTests {
-    @Test(
-        "Random bytes, lying lengths and broken streams are survived in bounded memory, others are served",
-        arguments: NetworkChoice.backEnds)
-    func randomStreams(_ backend: NetworkChoice) throws {
+    @Test("Random bytes, lying lengths and broken streams are survived in bounded memory, others are served")
+    func randomStreams() throws {
         var settings = TransportSettings()
         settings.maximumFrameByteCount = 1 << 20
-        let server = try HandTurnedServer(backend, settings: settings, requestMemory: 16 << 20)
+        let server = try HandTurnedServer(settings: settings, requestMemory: 16 << 20)
         let honest = try server.connect()
         var random = SeededGenerator(seed: 99)
         for round in 0..<300 {

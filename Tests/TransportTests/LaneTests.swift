@@ -7,9 +7,9 @@ import Testing
 
 @Suite("Lanes")
 struct LaneTests {
-    func lane(_ backend: NetworkChoice, _ clock: any TimeSource = SimulatedClock()) throws -> Lane {
+    func lane(_ clock: any TimeSource = SimulatedClock()) throws -> Lane {
         try Lane(
-            index: 0, backend: backend, requestMemory: FrameMemory(limitByteCount: 16 << 20),
+            index: 0, requestMemory: FrameMemory(limitByteCount: 16 << 20),
             responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: clock, log: .silent)
     }
 
@@ -54,11 +54,9 @@ struct LaneTests {
         #expect(expected.count > 1000)
     }
 
-    @Test(
-        "What is submitted runs in its order, and wakes a lane that sleeps", arguments: NetworkChoice.backEnds
-    )
-    func submit(_ backend: NetworkChoice) throws {
-        let lane = try lane(backend, SystemClock())
+    @Test("What is submitted runs in its order, and wakes a lane that sleeps")
+    func submit() throws {
+        let lane = try lane(SystemClock())
         let seen = Locked<[Int]>([])
         let thread = try JoinableThread(name: "lane") { lane.run() }
         for number in 0..<1000 {
@@ -72,11 +70,9 @@ struct LaneTests {
         #expect(!lane.submit {})
     }
 
-    @Test(
-        "What a lane hands to another in one turn wakes it when the turn has brought all",
-        arguments: NetworkChoice.backEnds)
-    func handedOver(_ backend: NetworkChoice) throws {
-        let (sender, receiver) = (try lane(backend), try lane(backend, SystemClock()))
+    @Test("What a lane hands to another in one turn wakes it when the turn has brought all")
+    func handedOver() throws {
+        let (sender, receiver) = (try lane(), try lane(SystemClock()))
         let seen = Locked<[Int]>([])
         let (rounds, pieces) = (50, 20)
         let thread = try JoinableThread(name: "lane") { receiver.run() }
@@ -99,10 +95,9 @@ struct LaneTests {
         #expect(!receiver.submit(from: sender) {})
     }
 
-    @Test(
-        "Lanes that hand each other work lose none of it, whoever sleeps", arguments: NetworkChoice.backEnds)
-    func exchange(_ backend: NetworkChoice) throws {
-        let lanes = try (0..<3).map { _ in try lane(backend, SystemClock()) }
+    @Test("Lanes that hand each other work lose none of it, whoever sleeps")
+    func exchange() throws {
+        let lanes = try (0..<3).map { _ in try lane(SystemClock()) }
         let threads = try lanes.map { lane in try JoinableThread(name: "lane") { lane.run() } }
         let arrivals = Locked(0)
         let hopCount = 300
@@ -121,11 +116,9 @@ struct LaneTests {
         for thread in threads { thread.join() }
     }
 
-    @Test(
-        "A turn is quiet when it brought nothing, and a lane that is to look again does not wait",
-        arguments: NetworkChoice.backEnds)
-    func quiet(_ backend: NetworkChoice) throws {
-        let lane = try lane(backend, SystemClock())
+    @Test("A turn is quiet when it brought nothing, and a lane that is to look again does not wait")
+    func quiet() throws {
+        let lane = try lane(SystemClock())
         var quiet: [Bool] = []
         lane.turn(waitNanoseconds: 0)
         lane.turnEnded = { quiet.append(lane.isQuiet) }
@@ -137,9 +130,9 @@ struct LaneTests {
         #expect(quiet == [false, true])
     }
 
-    @Test("A lane with nothing to do sleeps: it makes no turns", arguments: NetworkChoice.backEnds)
-    func idle(_ backend: NetworkChoice) throws {
-        let lane = try lane(backend, SystemClock())
+    @Test("A lane with nothing to do sleeps: it makes no turns")
+    func idle() throws {
+        let lane = try lane(SystemClock())
         let thread = try JoinableThread(name: "lane") { lane.run() }
         let round = Locked(0)
         // Each round trip costs the lane a turn or two, and nothing else does.
@@ -152,12 +145,10 @@ struct LaneTests {
         #expect(lane.counters.turns.value <= 110)
     }
 
-    @Test(
-        "Timers of a lane fire when the clock says so, and the wait in the kernel ends for them",
-        arguments: NetworkChoice.backEnds)
-    func scheduling(_ backend: NetworkChoice) throws {
+    @Test("Timers of a lane fire when the clock says so, and the wait in the kernel ends for them")
+    func scheduling() throws {
         let clock = SimulatedClock()
-        let lane = try lane(backend, clock)
+        let lane = try lane(clock)
         var fired: [Int] = []
         lane.schedule(afterMilliseconds: 30) { fired.append(30) }
         lane.schedule(afterMilliseconds: 10) {
@@ -175,7 +166,7 @@ struct LaneTests {
         lane.turn(waitNanoseconds: nil)
         #expect(fired == [10, 15, 30])
 
-        let real = try self.lane(backend, SystemClock())
+        let real = try self.lane(SystemClock())
         var hasFired = false
         real.schedule(afterMilliseconds: 2) { hasFired = true }
         while !hasFired { real.turn(waitNanoseconds: nil) }
@@ -191,10 +182,10 @@ struct LaneTests {
 
     @Test(
         "The completions of an append queue end the lane's wait",
-        arguments: NetworkChoice.backEnds, AppendQueueChoice.allCases)
-    func appendQueue(_ backend: NetworkChoice, _ choice: AppendQueueChoice) throws {
+        arguments: AppendQueueChoice.allCases)
+    func appendQueue(_ choice: AppendQueueChoice) throws {
         let directory = try TemporaryDirectory()
-        let lane = try lane(backend)
+        let lane = try lane()
         let queue = try AppendQueues.make(choice, log: .silent)
         let events = Events()
         try lane.attach(queue) { queue.poll(waitNanoseconds: 0) }

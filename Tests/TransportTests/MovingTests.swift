@@ -19,11 +19,9 @@ extension HandTurnedServer {
 
 @Suite("Connections that move to another lane")
 struct MovingTests {
-    @Test(
-        "the other lane answers the request and later ones, and the connection is opened and closed once",
-        arguments: NetworkChoice.backEnds)
-    func moves(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend, limits: .init(total: 1, perAddress: 1), laneCount: 2)
+    @Test("the other lane answers the request and later ones, and the connection is opened and closed once")
+    func moves() throws {
+        let server = try HandTurnedServer(limits: .init(total: 1, perAddress: 1), laneCount: 2)
         server.answerOnNamedLanes()
         let context = ScriptedHandler()
         var events: [String] = []
@@ -50,9 +48,9 @@ struct MovingTests {
         #expect(server.lanes.map { $0.counters.requests.value }.reduce(0, +) == 8)
     }
 
-    @Test("a request that arrives during the move is answered after it", arguments: NetworkChoice.backEnds)
-    func meanwhile(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend, laneCount: 2)
+    @Test("a request that arrives during the move is answered after it")
+    func meanwhile() throws {
+        let server = try HandTurnedServer(laneCount: 2)
         server.answerOnNamedLanes()
         let client = try server.connect()
         try client.send(TestClient.frame([1, 5]), server)

@@ -12,11 +12,11 @@ struct OverloadTests {
     }
 
     /// A frame of one byte pauses its connection, and one of two marks a node. Responses have one byte.
-    private func makeServer(_ backend: NetworkChoice, socketMemory: Int = .max) throws -> HandTurnedServer {
+    private func makeServer(socketMemory: Int = .max) throws -> HandTurnedServer {
         var settings = TransportSettings()
         settings.maximumFrameByteCount = 1 << 20
         let server = try HandTurnedServer(
-            backend, settings: settings, requestMemory: 4 << 20, socketMemory: socketMemory)
+            settings: settings, requestMemory: 4 << 20, socketMemory: socketMemory)
         server.handler.arrived = { frame, ticket in
             if frame.byteCount == 1 { ticket.connection.pauseReading(milliseconds: 1000) }
             if frame.byteCount == 2 { ticket.connection.noteNode() }
@@ -53,19 +53,17 @@ struct OverloadTests {
         }
     }
 
-    @Test("A burst of large requests is worked off", arguments: NetworkChoice.backEnds)
-    func burst(_ backend: NetworkChoice) throws {
-        let server = try makeServer(backend)
+    @Test("A burst of large requests is worked off")
+    func burst() throws {
+        let server = try makeServer()
         let clients = try (0..<80).map { _ in try server.connect() }
         for client in clients { client.queue(frame(20_000) + frame(600_000)) }
         try finish(clients, 160, server)
     }
 
-    @Test(
-        "Paused connections hold only their bytes, and little once memory is short",
-        arguments: NetworkChoice.backEnds)
-    func paused(_ backend: NetworkChoice) throws {
-        let server = try makeServer(backend)
+    @Test("Paused connections hold only their bytes, and little once memory is short")
+    func paused() throws {
+        let server = try makeServer()
         let other = try server.connect()
         let clients = try (1...100).map { count in
             let client = try server.connect()
@@ -79,9 +77,9 @@ struct OverloadTests {
         try finish(clients, 100, server)
     }
 
-    @Test("Slow uploads stop neither smaller requests nor nodes", arguments: NetworkChoice.backEnds)
-    func slowUploads(_ backend: NetworkChoice) throws {
-        let server = try makeServer(backend)
+    @Test("Slow uploads stop neither smaller requests nor nodes")
+    func slowUploads() throws {
+        let server = try makeServer()
         let (modest, node) = (try server.connect(), try server.connect())
         var slow = try stall(8, 1_000_000, server)
         try ask(modest, 200_000, server)

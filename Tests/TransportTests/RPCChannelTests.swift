@@ -23,11 +23,9 @@ struct RPCChannelTests {
         OutboundPayload(BufferSlice(IOBuffer(copying: bytes)))
     }
 
-    @Test(
-        "Frames go out and answers come back in order, those sent before the connection is there too",
-        arguments: NetworkChoice.backEnds)
-    func echo(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("Frames go out and answers come back in order, those sent before the connection is there too")
+    func echo() throws {
+        let server = try HandTurnedServer()
         let delegate = Delegate()
         // The server and the client share the lane.
         let channel = try RPCChannel(to: server.listener.address, on: server.lane, delegate: delegate)
@@ -47,9 +45,9 @@ struct RPCChannelTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
-    @Test("Nobody listens: the channel is told why", arguments: NetworkChoice.backEnds)
-    func refused(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("Nobody listens: the channel is told why")
+    func refused() throws {
+        let server = try HandTurnedServer()
         // A port that was just free, and is again.
         let port = try Socket.listen().port()
         let delegate = Delegate()
@@ -61,9 +59,9 @@ struct RPCChannelTests {
         #expect(server.lane.connections.count == 0)
     }
 
-    @Test("A peer that does not answer is given up in time", arguments: NetworkChoice.backEnds)
-    func connectTimeOut(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("A peer that does not answer is given up in time")
+    func connectTimeOut() throws {
+        let server = try HandTurnedServer()
         // A listener that accepts nothing: when its queue is full, further ones wait for an answer.
         let deaf = try Socket.listen(backlog: 0)
         let address = try deaf.localAddress()
@@ -81,13 +79,13 @@ struct RPCChannelTests {
         withExtendedLifetime(waiting) {}
     }
 
-    @Test("A server that ends the connection ends the channel", arguments: NetworkChoice.backEnds)
-    func ended(_ backend: NetworkChoice) throws {
+    @Test("A server that ends the connection ends the channel")
+    func ended() throws {
         let handler = ScriptedHandler()
         handler.arrived = { $1.connection.close(because: "enough") }
         var reasons: [CloseReason] = []
         handler.closed = { reasons.append($1) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let delegate = Delegate()
         let channel = try RPCChannel(to: server.listener.address, on: server.lane, delegate: delegate)
         channel.send(payload([1, 2, 3]))

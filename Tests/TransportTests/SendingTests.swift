@@ -17,10 +17,8 @@ struct SendingTests {
         return file
     }
 
-    @Test(
-        "Bytes and parts of files arrive in their order, however little the peer takes at once",
-        arguments: NetworkChoice.backEnds)
-    func pieces(_ backend: NetworkChoice) throws {
+    @Test("Bytes and parts of files arrive in their order, however little the peer takes at once")
+    func pieces() throws {
         var random = SeededGenerator(seed: 23)
         let content = (0..<3_000_000).map { _ in UInt8.random(in: 0...255, using: &random) }
         let file = try file(content)
@@ -47,7 +45,7 @@ struct SendingTests {
             expected.append(body)
             ticket.complete(payload)
         }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         let client = try server.connect()
         try client.socket.setBufferByteCounts(send: 65536, receive: 65536)
         try client.send((0..<60).flatMap { _ in TestClient.frame([1]) }, server)
@@ -57,8 +55,8 @@ struct SendingTests {
         #expect(server.lane.sendTimes[Int(UInt8.max)].count == 60)
     }
 
-    @Test("A file that sendfile refuses arrives all the same", arguments: NetworkChoice.backEnds)
-    func refusedFile(_ backend: NetworkChoice) throws {
+    @Test("A file that sendfile refuses arrives all the same")
+    func refusedFile() throws {
         // The kernel answers EINVAL to sendfile of such a file.
         let file = try PosixFileSystem().open("/proc/self/cmdline", .read)
         let room = IOBuffer(byteCount: 65536)
@@ -69,7 +67,7 @@ struct SendingTests {
             payload.append(FileRegion(file, position: 1, byteCount: count - 1))
             ticket.complete(payload)
         }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         for _ in 0..<2 {
             try client.send(TestClient.frame([1]), server)
@@ -77,10 +75,8 @@ struct SendingTests {
         }
     }
 
-    @Test(
-        "A file that is shorter than what is to be sent of it ends the connection, with a line in the log",
-        arguments: NetworkChoice.backEnds)
-    func shortFile(_ backend: NetworkChoice) throws {
+    @Test("A file that is shorter than what is to be sent of it ends the connection, with a line in the log")
+    func shortFile() throws {
         let file = try file(Array(repeating: 1, count: 1000))
         var reasons: [CloseReason] = []
         let handler = ScriptedHandler()
@@ -90,7 +86,7 @@ struct SendingTests {
             ticket.complete(payload)
         }
         handler.closed = { reasons.append($1) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]), server)
         try server.turn {
@@ -103,8 +99,8 @@ struct SendingTests {
         #expect(server.lane.counters.refused(.shortFile) == 1)
     }
 
-    @Test("A file of a simulated disk is sent too", arguments: NetworkChoice.backEnds)
-    func simulatedFile(_ backend: NetworkChoice) throws {
+    @Test("A file of a simulated disk is sent too")
+    func simulatedFile() throws {
         let disk = SimulatedDisk(seed: 1)
         let file = try disk.mount().open("/a", .createNew)
         let bytes = (0..<200_000).map { UInt8(truncatingIfNeeded: $0 &* 31) }
@@ -115,16 +111,15 @@ struct SendingTests {
             payload.append(FileRegion(file, position: 1, byteCount: bytes.count - 1))
             ticket.complete(payload)
         }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]) + TestClient.frame([2]), server)
         #expect(try client.frames(2, server) == [Array(bytes[1...]), Array(bytes[1...])])
     }
 
-    @Test(
-        "Thousands of requests in one stretch are answered in their order", arguments: NetworkChoice.backEnds)
-    func pipelining(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("Thousands of requests in one stretch are answered in their order")
+    func pipelining() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         let bodies = (0..<20_000).map { number in [UInt8(number & 0xFF), UInt8(number >> 8)] }
         client.queue(bodies.flatMap(TestClient.frame))
@@ -137,9 +132,9 @@ struct SendingTests {
         #expect(frames == bodies)
     }
 
-    @Test("Frames that come byte by byte are put together", arguments: NetworkChoice.backEnds)
-    func byteByByte(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("Frames that come byte by byte are put together")
+    func byteByByte() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         let bodies: [[UInt8]] = [[1], [], [2, 3, 4, 5, 6, 7], Array(0..<100)]
         for byte in bodies.flatMap(TestClient.frame) {

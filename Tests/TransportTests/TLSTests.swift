@@ -75,11 +75,10 @@ struct TLSTests {
     }
 
     @Test(
-        "frames of all sizes go both ways, with each version", arguments: NetworkChoice.backEnds,
-        TLSVersion.allCases)
-    func echo(_ backend: NetworkChoice, version: TLSVersion) throws {
+        "frames of all sizes go both ways, with each version", arguments: TLSVersion.allCases)
+    func echo(version: TLSVersion) throws {
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, tls: try keys.server(versions: version...version))
+        let server = try HandTurnedServer(tls: try keys.server(versions: version...version))
         let delegate = Delegate()
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, security: try keys.security(), delegate: delegate)
@@ -99,10 +98,10 @@ struct TLSTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
-    @Test("a request does not wait for the handshakes of a crowd", arguments: NetworkChoice.backEnds)
-    func crowd(_ backend: NetworkChoice) throws {
+    @Test("a request does not wait for the handshakes of a crowd")
+    func crowd() throws {
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, tls: try keys.server())
+        let server = try HandTurnedServer(tls: try keys.server())
         let security = try keys.security()
         func connect(_ delegate: Delegate) throws -> RPCChannel {
             let channel = try RPCChannel(
@@ -123,10 +122,10 @@ struct TLSTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
-    @Test("a connection takes its TLS session along to another lane", arguments: NetworkChoice.backEnds)
-    func moves(_ backend: NetworkChoice) throws {
+    @Test("a connection takes its TLS session along to another lane")
+    func moves() throws {
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, tls: try keys.server(), laneCount: 2)
+        let server = try HandTurnedServer(tls: try keys.server(), laneCount: 2)
         server.answerOnNamedLanes()
         let delegate = Delegate()
         let channel = try RPCChannel(
@@ -140,10 +139,8 @@ struct TLSTests {
         try server.turn { server.lanes.allSatisfy { $0.connections.count == 0 } }
     }
 
-    @Test(
-        "parts of files and bytes arrive in their order while the receiver is slow",
-        arguments: NetworkChoice.backEnds)
-    func files(_ backend: NetworkChoice) throws {
+    @Test("parts of files and bytes arrive in their order while the receiver is slow")
+    func files() throws {
         let directory = try TemporaryDirectory()
         let content = (0..<500_000).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }
         let file = try PosixFileSystem().open(directory.file("a"), .createNew)
@@ -171,7 +168,7 @@ struct TLSTests {
         var settings = TransportSettings()
         settings.socket = SocketOptions(sendBufferByteCount: 32768, receiveBufferByteCount: 32768)
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, settings: settings, tls: try keys.server(), handler)
+        let server = try HandTurnedServer(settings: settings, tls: try keys.server(), handler)
         let delegate = Delegate()
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, settings: settings,
@@ -238,9 +235,9 @@ struct TLSTests {
         #expect(plain.sink.lines(containing: "TLS is not configured here").count == 1)
     }
 
-    @Test("a handshake that is not finished in time ends", arguments: NetworkChoice.backEnds)
-    func slow(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend, tls: try keys.get().server())
+    @Test("a handshake that is not finished in time ends")
+    func slow() throws {
+        let server = try HandTurnedServer(tls: try keys.get().server())
         let client = try server.connect()
         // The beginning of a record whose rest does not come.
         try client.send([0x16, 0x03, 0x01, 0x02, 0x00, 0x01], server)

@@ -113,10 +113,10 @@ private struct RestlessClients {
 struct TeardownTests {
     @Test(
         "Under load, with peers that go at any time and lanes that stop, answers are those of the requests",
-        arguments: NetworkChoice.backEnds, [false, true])
-    func underLoad(_ backend: NetworkChoice, _ stopsEarly: Bool) throws {
+        arguments: [false, true])
+    func underLoad(_ stopsEarly: Bool) throws {
         let known = Locked<[Lane]>([])
-        let server = try GroupTests.RunningServer(backend, lanes: 2) { _ in
+        let server = try GroupTests.RunningServer(lanes: 2) { _ in
             Unsteady { index in known.withLock { $0.isEmpty ? nil : $0[(index + 1) % 2] } }
         }
         known.withLock { $0 = server.group.lanes }
@@ -147,11 +147,9 @@ struct TeardownTests {
         }
     }
 
-    @Test(
-        "A connection that is handed to a lane in its last turn is closed, and counted no longer",
-        arguments: NetworkChoice.backEnds)
-    func handedOverAtTheEnd(_ backend: NetworkChoice) throws {
-        let lane = try LaneTests().lane(backend)
+    @Test("A connection that is handed to a lane in its last turn is closed, and counted no longer")
+    func handedOverAtTheEnd() throws {
+        let lane = try LaneTests().lane()
         let limits = ConnectionLimits()
         let listening = try Socket.listen()
         let peer = try Socket.connect(to: try listening.localAddress())

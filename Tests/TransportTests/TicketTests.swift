@@ -26,12 +26,12 @@ struct TicketTests {
         #expect(message.contains("is completed for a second time"))
     }
 
-    @Test("Completing a response whose connection is gone does nothing", arguments: NetworkChoice.backEnds)
-    func afterClose(_ backend: NetworkChoice) throws {
+    @Test("Completing a response whose connection is gone does nothing")
+    func afterClose() throws {
         var tickets: [ResponseTicket] = []
         let handler = ScriptedHandler()
         handler.arrived = { tickets.append($1) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]) + TestClient.frame([2]), server)
         try server.turn { tickets.count == 2 }

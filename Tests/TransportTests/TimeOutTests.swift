@@ -6,13 +6,12 @@ import Testing
 
 @Suite("Connections that run out of time")
 struct TimeOutTests {
-    @Test(
-        "A connection without requests ends when it is idle for too long", arguments: NetworkChoice.backEnds)
-    func idle(_ backend: NetworkChoice) throws {
+    @Test("A connection without requests ends when it is idle for too long")
+    func idle() throws {
         var reasons: [CloseReason] = []
         let handler = ScriptedHandler()
         handler.closed = { reasons.append($1) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         for _ in 0..<3 {
             try client.send(TestClient.frame([1]), server)
@@ -28,12 +27,12 @@ struct TimeOutTests {
         #expect(reasons == [.idle])
     }
 
-    @Test("A connection whose request is being answered is not idle", arguments: NetworkChoice.backEnds)
-    func notIdle(_ backend: NetworkChoice) throws {
+    @Test("A connection whose request is being answered is not idle")
+    func notIdle() throws {
         var ticket: ResponseTicket?
         let handler = ScriptedHandler()
         handler.arrived = { ticket = $1 }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]), server)
         try server.turn { ticket != nil }
@@ -44,9 +43,9 @@ struct TimeOutTests {
 
     @Test(
         "A frame that was begun must come to its end in time, however it trickles",
-        arguments: NetworkChoice.backEnds, [[UInt8](), [0], [0, 0, 0], [0, 0, 0, 100, 1, 2]])
-    func slowFrame(_ backend: NetworkChoice, _ beginning: [UInt8]) throws {
-        let server = try HandTurnedServer(backend)
+        arguments: [[UInt8](), [0], [0, 0, 0], [0, 0, 0, 100, 1, 2]])
+    func slowFrame(_ beginning: [UInt8]) throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         try client.send(TestClient.frame([1]), server)
         #expect(try client.frames(1, server) == [[1]])
@@ -62,9 +61,9 @@ struct TimeOutTests {
                 == (beginning.isEmpty ? 0 : 1))
     }
 
-    @Test("A frame has time according to its length", arguments: NetworkChoice.backEnds)
-    func longFrame(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend)
+    @Test("A frame has time according to its length")
+    func longFrame() throws {
+        let server = try HandTurnedServer()
         let client = try server.connect()
         // 640 KiB at 64 KiB a second: 10 seconds more than the 30.
         let body = Array(repeating: UInt8(1), count: 640 << 10)
@@ -80,14 +79,14 @@ struct TimeOutTests {
         #expect(server.lane.connections.count == 0)
     }
 
-    @Test("A frame that waits because of us does not run out of time", arguments: NetworkChoice.backEnds)
-    func heldBack(_ backend: NetworkChoice) throws {
+    @Test("A frame that waits because of us does not run out of time")
+    func heldBack() throws {
         var settings = TransportSettings()
         settings.requestsInFlightPerConnection = 1
         var tickets: [ResponseTicket] = []
         let handler = ScriptedHandler()
         handler.arrived = { tickets.append($1) }
-        let server = try HandTurnedServer(backend, settings: settings, handler)
+        let server = try HandTurnedServer(settings: settings, handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]) + TestClient.frame([2]) + [0, 0], server)
         try server.turn { tickets.count == 1 }
@@ -100,15 +99,15 @@ struct TimeOutTests {
         #expect(server.lane.connections.count == 1)
     }
 
-    @Test("A peer that takes nothing for ten minutes is given up", arguments: NetworkChoice.backEnds)
-    func stall(_ backend: NetworkChoice) throws {
+    @Test("A peer that takes nothing for ten minutes is given up")
+    func stall() throws {
         let handler = ScriptedHandler()
         handler.arrived = { _, ticket in
             ticket.complete(OutboundPayload(BufferSlice(IOBuffer(byteCount: 80_000_000))))
         }
         var reasons: [CloseReason] = []
         handler.closed = { reasons.append($1) }
-        let server = try HandTurnedServer(backend, handler)
+        let server = try HandTurnedServer(handler)
         let client = try server.connect()
         try client.send(TestClient.frame([1]), server)
         try server.turn { server.lane.connections.all.first?.timeOuts.isBlocked == true }

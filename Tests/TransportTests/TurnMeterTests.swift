@@ -36,7 +36,7 @@ import Testing
     func logged() throws {
         let sink = RecordingLogSink()
         let lane = try Lane(
-            index: 0, backend: .epoll, requestMemory: FrameMemory(limitByteCount: 16 << 20),
+            index: 0, requestMemory: FrameMemory(limitByteCount: 16 << 20),
             responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: SystemClock(),
             log: sink.logger())
         lane.schedule(afterMilliseconds: 0) {

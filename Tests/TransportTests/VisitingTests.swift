@@ -8,9 +8,9 @@ import Testing
 
 @Suite("Lanes that visit others")
 struct VisitingTests {
-    func lane(_ backend: NetworkChoice, clock: any TimeSource = SystemClock()) throws -> Lane {
+    func lane(clock: any TimeSource = SystemClock()) throws -> Lane {
         try Lane(
-            index: 0, backend: backend, requestMemory: FrameMemory(limitByteCount: 16 << 20),
+            index: 0, requestMemory: FrameMemory(limitByteCount: 16 << 20),
             responseMemory: BufferPool(limitByteCount: 16 << 20), timeSource: clock, log: .silent)
     }
 
@@ -60,11 +60,11 @@ struct VisitingTests {
         var count: Int { steps.withLock { $0.count } }
     }
 
-    @Test("After a long visit the other lanes are woken", arguments: NetworkChoice.backEnds)
-    func longVisit(_ backend: NetworkChoice) throws {
+    @Test("After a long visit the other lanes are woken")
+    func longVisit() throws {
         let clock = SimulatedClock()
-        let sender = try lane(backend, clock: clock)
-        let pairs = try (0..<3).map { _ in try Pair(sender, try lane(backend, clock: clock)) }
+        let sender = try lane(clock: clock)
+        let pairs = try (0..<3).map { _ in try Pair(sender, try lane(clock: clock)) }
         let own = JoinableThread.currentIdentity
         for _ in 0..<20 {
             let trace = Trace()
@@ -83,11 +83,9 @@ struct VisitingTests {
         }
     }
 
-    @Test(
-        "The work of a lane that sleeps is done by who brings it, to the end of a turn",
-        arguments: NetworkChoice.backEnds)
-    func visit(_ backend: NetworkChoice) throws {
-        let pair = try Pair(try lane(backend), try lane(backend))
+    @Test("The work of a lane that sleeps is done by who brings it, to the end of a turn")
+    func visit() throws {
+        let pair = try Pair(try lane(), try lane())
         let receiver = pair.receiver
         let (trace, ends) = (Trace(), Trace())
         let isReady = Locked(false)
@@ -122,11 +120,9 @@ struct VisitingTests {
         #expect(ends.steps.withLock { $0.filter { $0.thread == own }.count } >= visits)
     }
 
-    @Test(
-        "What is for a lane's own thread is done there, and what came with it in its order",
-        arguments: NetworkChoice.backEnds)
-    func ownThread(_ backend: NetworkChoice) throws {
-        let pair = try Pair(try lane(backend), try lane(backend))
+    @Test("What is for a lane's own thread is done there, and what came with it in its order")
+    func ownThread() throws {
+        let pair = try Pair(try lane(), try lane())
         let trace = Trace()
         for round in 0..<100 {
             pair.handOver((0..<3).map { piece in (piece != round % 3, { trace.note(3 * round + piece) }) })
@@ -137,15 +133,13 @@ struct VisitingTests {
         #expect(steps.allSatisfy { $0.thread == pair.receiversIdentity })
     }
 
-    @Test(
-        "A visitor leaves work for the lane's own thread that arrives as the visit begins",
-        arguments: NetworkChoice.backEnds)
-    func lateArrival(_ backend: NetworkChoice) throws {
-        let (receiver, early, late) = (try lane(backend), Trace(), Trace())
+    @Test("A visitor leaves work for the lane's own thread that arrives as the visit begins")
+    func lateArrival() throws {
+        let (receiver, early, late) = (try lane(), Trace(), Trace())
         receiver.visitChanged = { [unowned receiver] begins in
             if begins { #expect(receiver.performOnOwnThread { late.note(0) }) }
         }
-        let pair = try Pair(try lane(backend), receiver)
+        let pair = try Pair(try lane(), receiver)
         while late.count < 20 {
             let round = early.count
             pair.handOver([(true, { early.note(round) })])
@@ -154,10 +148,9 @@ struct VisitingTests {
         #expect(late.steps.withLock { $0.allSatisfy { $0.thread == pair.receiversIdentity } })
     }
 
-    @Test(
-        "A timer that a visitor sets is kept by the lane that was visited", arguments: NetworkChoice.backEnds)
-    func timer(_ backend: NetworkChoice) throws {
-        let pair = try Pair(try lane(backend), try lane(backend))
+    @Test("A timer that a visitor sets is kept by the lane that was visited")
+    func timer() throws {
+        let pair = try Pair(try lane(), try lane())
         let (receiver, trace) = (pair.receiver, Trace())
         for round in 0..<20 {
             pair.handOver([(true, { receiver.schedule(afterMilliseconds: 1) { trace.note(round) } })])
@@ -168,8 +161,8 @@ struct VisitingTests {
 
     @Test(
         "Lanes that visit each other never do two things at once for one lane, and lose nothing",
-        arguments: NetworkChoice.backEnds, [2, 3, 5])
-    func crowd(_ backend: NetworkChoice, _ laneCount: Int) throws {
+        arguments: [2, 3, 5])
+    func crowd(_ laneCount: Int) throws {
         // Without a lock of its own: the lanes' doors are what keeps threads from it.
         final class Count: @unchecked Sendable {
             var isBusy = false
@@ -182,7 +175,7 @@ struct VisitingTests {
                 isBusy = false
             }
         }
-        let lanes = try (0..<laneCount).map { _ in try lane(backend) }
+        let lanes = try (0..<laneCount).map { _ in try lane() }
         let counts = lanes.map { _ in Count() }
         let threads = try lanes.map { lane in try JoinableThread(name: "lane") { lane.run() } }
         let arrivals = Locked(0)
@@ -208,9 +201,8 @@ struct VisitingTests {
         #expect(counts.reduce(0) { $0 + $1.value } == walkCount * (hopCount + 1))
     }
 
-    @Test(
-        "Connections are answered and ended by visitors of their lane", arguments: NetworkChoice.backEnds)
-    func connections(_ backend: NetworkChoice) throws {
+    @Test("Connections are answered and ended by visitors of their lane")
+    func connections() throws {
         let known = Locked<[Int: [Connection]]>([:])
         /// Answers by way of the next lane; ends a connection of that lane where the frame says so.
         final class Handler: FrameHandler {
@@ -244,7 +236,7 @@ struct VisitingTests {
             }
         }
         let tests = GroupTests()
-        let server = try GroupTests.RunningServer(backend, lanes: 2) { Handler($0, known) }
+        let server = try GroupTests.RunningServer(lanes: 2) { Handler($0, known) }
         let client = try Socket.connect(port: server.listener.address.port)
         #expect(try tests.exchange(client, [0, 7]) == [0, 7])
         for round in 0..<30 {

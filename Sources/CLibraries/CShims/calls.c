@@ -5,6 +5,14 @@
 
 int dmq_thread_id(void) { return (int)syscall(SYS_gettid); }
 
+int dmq_epoll_wait_briefly(int descriptor, void *events, int capacity, int nanoseconds) {
+    // The headers of older systems lack the number, which is the same on all processors.
+    enum { epoll_pwait2_number = 441 };
+    // Seconds and nanoseconds, as in the kernel's timespec.
+    const int64_t limit[2] = {0, nanoseconds};
+    return (int)syscall(epoll_pwait2_number, descriptor, events, capacity, limit, NULL, 0);
+}
+
 #define CALL(name, descriptor, path) \
     case SYS_##name: return (dmq_system_call){#name, descriptor, path}
 #define ON_DESCRIPTOR(name) CALL(name, 0, -1)

@@ -138,7 +138,7 @@ public final class Connection: @unchecked Sendable {
 
     // MARK: Opening and closing
 
-    /// Registers the connection with its lane and the network back end, and waits for the socket.
+    /// Registers the connection with its lane and the lane's network, and waits for the socket.
     func begin() {
         lane.counters.connectionsOpened.add(1)
         socket?.apply(settings.socket)
@@ -154,12 +154,12 @@ public final class Connection: @unchecked Sendable {
         noteResumable()
     }
 
-    /// - Returns: false if the back end has refused the socket; the connection is closed then.
+    /// - Returns: false if epoll has refused the socket; the connection is closed then.
     private func register() -> Bool {
         lane.add(self)
         guard let socket else { return false }
         do {
-            channel = try lane.backend.add(socket, self)
+            channel = try lane.network.add(socket, self)
             return true
         } catch {
             close(.failed(error.errno))
@@ -189,7 +189,7 @@ public final class Connection: @unchecked Sendable {
         if phase == .closed { return }
         let wasOpen = phase == .open
         phase = .closed
-        if let channel { lane.backend.remove(channel) }
+        if let channel { lane.network.remove(channel) }
         if let pause { lane.cancel(pause.timer) }
         if let wait = memoryWait.take() { wait.share.cancel(wait.ticket) }
         releaseReceiveBuffer()
@@ -314,14 +314,14 @@ public final class Connection: @unchecked Sendable {
         lane.refusals.write(.warn, message, now: lane.now, [LogField("peer", peer)] + fields())
     }
 
-    // MARK: Calls to the network back end
+    // MARK: Calls to the lane's network
 
     func awaitReadable(isMoreNeeded: Bool) {
-        if let channel { lane.backend.awaitReadable(channel, isMoreNeeded: isMoreNeeded) }
+        if let channel { lane.network.awaitReadable(channel, isMoreNeeded: isMoreNeeded) }
     }
 
     func awaitWritable() {
-        if let channel { lane.backend.awaitWritable(channel) }
+        if let channel { lane.network.awaitWritable(channel) }
     }
 
     /// Starts the TLS handshake. The whole handshake must finish within the frame time-out.
@@ -334,14 +334,14 @@ public final class Connection: @unchecked Sendable {
         continueHandshake()
     }
 
-    /// Makes the network back end decrypt all further input. Called when the TLS handshake is done.
+    /// Makes the lane's network decrypt all further input. Called when the TLS handshake is done.
     func noteSecured(_ session: TLSSession) {
-        if let channel { lane.backend.secure(channel, with: session) }
+        if let channel { lane.network.secure(channel, with: session) }
     }
 
     func receive(into own: BufferSlice?, sharedLimit: Int) {
         guard let channel, !isReceiving else { return }
         isReceiving = true
-        lane.backend.receive(channel, into: own, sharedLimit: sharedLimit)
+        lane.network.receive(channel, into: own, sharedLimit: sharedLimit)
     }
 }

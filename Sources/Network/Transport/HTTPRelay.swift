@@ -20,13 +20,13 @@ final class HTTPRelay: ChannelHandler {
     static let readByteCount = 64 << 10
     private static let waitingByteCount = 256 << 10
 
-    /// Registers the relay with the lane's network back end.
+    /// Registers the relay with the lane's network.
     /// - Parameter inner: the relay's end of the socket pair; the HTTP server has the other end.
     init(_ connection: Connection, _ inner: Socket) throws(IOError) {
         self.connection = connection
         lane = connection.lane
         self.inner = inner
-        channel = try lane.backend.add(inner, self)
+        channel = try lane.network.add(inner, self)
     }
 
     /// Starts forwarding in both directions.
@@ -37,7 +37,7 @@ final class HTTPRelay: ChannelHandler {
 
     /// Closes the relay's end of the socket pair, so that the HTTP server sees its connection end.
     func end() {
-        if let channel { lane.backend.remove(channel) }
+        if let channel { lane.network.remove(channel) }
         channel = nil
         inner = nil
         rest = nil
@@ -61,7 +61,7 @@ final class HTTPRelay: ChannelHandler {
     }
 
     private func awaitWritable() {
-        if let channel { lane.backend.awaitWritable(channel) }
+        if let channel { lane.network.awaitWritable(channel) }
     }
 
     func channelWritable() {
@@ -80,7 +80,7 @@ final class HTTPRelay: ChannelHandler {
             connection.outQueue.memoryByteCount < Self.waitingByteCount
         else { return }
         isReading = true
-        lane.backend.receive(channel, into: nil, sharedLimit: Self.readByteCount)
+        lane.network.receive(channel, into: nil, sharedLimit: Self.readByteCount)
     }
 
     func channelReceived(ownByteCount: Int, shared: BufferSlice?) {

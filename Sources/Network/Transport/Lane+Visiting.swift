@@ -111,7 +111,7 @@ extension Lane {
     /// Whether this lane's thread must be woken after another thread has run its work. That is the case if
     /// work is still pending, or if a new timer is due before the lane would wake by itself.
     private var needsOwnThread: Bool {
-        if mustLookAgain || !dirty.isEmpty || !resumable.isEmpty || backend.isOwed { return true }
+        if mustLookAgain || !dirty.isEmpty || !resumable.isEmpty || network.isOwed { return true }
         if let appendQueue, appendQueue.pendingCount > 0 { return true }
         if let deadline = timers.nextDeadline, deadline < sleepDeadline { return true }
         return inbox.withLock { !$0.work.isEmpty } || isStopping.load(ordering: .sequentiallyConsistent)

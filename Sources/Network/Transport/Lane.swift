@@ -37,7 +37,7 @@ public final class Lane: @unchecked Sendable {
         (address, options) throws(IOError) in try Socket.beginConnecting(to: address, options: options)
     }
 
-    let backend: any NetworkBackend
+    let network: ReadinessNetwork
     private let wake: EventDescriptor
     /// The ID of the thread that may currently access the lane. This is the lane's own thread, except while
     /// another thread runs the lane's work on its behalf.
@@ -124,12 +124,10 @@ public final class Lane: @unchecked Sendable {
     /// - Parameters:
     ///   - responseMemory: the pool for small responses.
     ///   - socketMemoryByteCount: what may wait in the sockets of this lane's clients.
-    ///   - logsBackend: whether to log which network back end was chosen.
-    /// - Throws: if the kernel refuses the back end or a file descriptor.
+    /// - Throws: if the kernel refuses a file descriptor.
     public init(
-        index: Int, backend choice: NetworkChoice, requestMemory: FrameMemory, responseMemory: BufferPool,
-        socketMemoryByteCount: Int = .max,
-        timeSource: any TimeSource, log: Logger, logsBackend: Bool = true
+        index: Int, requestMemory: FrameMemory, responseMemory: BufferPool,
+        socketMemoryByteCount: Int = .max, timeSource: any TimeSource, log: Logger
     ) throws(IOError) {
         self.index = index
         self.timeSource = timeSource
@@ -140,12 +138,11 @@ public final class Lane: @unchecked Sendable {
         arena = OutboundArena(pool: responseMemory)
         refusals = BoundedLog(log)
         longTurns = BoundedLog(log)
-        backend = try NetworkBackends.make(
-            choice, pool: requestMemory.readAhead, log: logsBackend ? log : .silent)
+        network = try ReadinessNetwork(pool: requestMemory.readAhead)
         wake = try EventDescriptor()
         scratch.reserveCapacity(Socket.slicesPerSend)
         // The eventfd is never read: it is edge-triggered, and only wakes the lane.
-        try watch(wake.descriptor, changesOnly: true) {}
+        try watch(wake.descriptor) {}
     }
 
     // MARK: From any thread
@@ -256,17 +253,10 @@ public final class Lane: @unchecked Sendable {
     /// because small responses share a buffer.
     public func outboundRoom(byteCount: Int) -> BufferSlice { arena.allocateSlice(byteCount) }
 
-    /// Calls `body` in every turn in which `descriptor` is readable (level-triggered), so `body` must drain
-    /// it. The descriptor must stay open as long as the lane exists.
-    public func watch(_ descriptor: Int32, _ body: @escaping () -> Void) throws(IOError) {
-        try watch(descriptor, changesOnly: false, body)
-    }
-
-    private func watch(
-        _ descriptor: Int32, changesOnly: Bool, _ body: @escaping () -> Void
-    ) throws(IOError) {
+    /// Calls `body` after each signal of an event descriptor, which must stay open as long as the lane exists.
+    private func watch(_ descriptor: Int32, _ body: @escaping () -> Void) throws(IOError) {
         let watch = DescriptorWatch(body)
-        _ = try backend.watch(descriptor, changesOnly: changesOnly, watch)
+        _ = try network.watch(descriptor, watch)
         watches.append(watch)
     }
 
@@ -276,7 +266,7 @@ public final class Lane: @unchecked Sendable {
         invariant(appendQueue == nil, "a second append queue for lane \(index)")
         appendQueue = queue
         pollAppendQueue = poll
-        if let descriptor = queue.completionDescriptor { try watch(descriptor, changesOnly: true, poll) }
+        if let descriptor = queue.completionDescriptor { try watch(descriptor, poll) }
     }
 
     // MARK: The loop
@@ -319,7 +309,7 @@ public final class Lane: @unchecked Sendable {
         if turnMeter?.isDue(at: now) == true { readTurnMeter() }
         let wait = prepareWait(waitNanoseconds)
         mustLookAgain = false
-        let broughtEvents = backend.poll(waitNanoseconds: wait, door)
+        let broughtEvents = network.poll(waitNanoseconds: wait, door)
         isAsleep.store(false, ordering: .relaxed)
         let broughtWork = runInbox()
         isQuiet = !broughtEvents && !broughtWork

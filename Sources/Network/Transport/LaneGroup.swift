@@ -14,7 +14,7 @@ public final class LaneGroup: @unchecked Sendable {
     private let log: Logger
 
     /// Creates the lanes without starting their threads.
-    /// - Throws: if the kernel refuses a back end or file descriptors.
+    /// - Throws: if the kernel refuses file descriptors.
     public init(_ settings: LaneSettings, timeSource: any TimeSource, log: Logger) throws(IOError) {
         invariant(settings.laneCount > 0, "\(settings.laneCount) lanes")
         self.log = log
@@ -27,26 +27,20 @@ public final class LaneGroup: @unchecked Sendable {
         for index in 0..<settings.laneCount {
             lanes.append(
                 try Lane(
-                    index: index, backend: settings.backend, requestMemory: requestMemory,
-                    responseMemory: responseMemory,
+                    index: index, requestMemory: requestMemory, responseMemory: responseMemory,
                     socketMemoryByteCount: settings.socketMemoryByteCount / settings.laneCount,
-                    timeSource: timeSource, log: log,
-                    // All lanes get the same back end, so only the first logs the choice.
-                    logsBackend: index == 0))
+                    timeSource: timeSource, log: log))
         }
         self.lanes = lanes
     }
 
     deinit { invariant(threads.isEmpty, "a group of lanes was let go of without being stopped") }
 
-    /// The name of the network back end that the lanes use.
-    public var backendName: String { lanes[0].backend.name }
-
     /// For a group that lives until the process exits; see `Permanent`. Call it before the lanes are used.
     public func makePermanent() {
         Permanent.make(requestMemory.pool, requestMemory.readAhead, responseMemory, log.threshold)
         for lane in lanes {
-            Permanent.make(lane, lane.timeSource, lane.backend, lane.door, lane.inbox)
+            Permanent.make(lane, lane.timeSource, lane.network, lane.door, lane.inbox)
         }
     }
 

@@ -130,7 +130,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     func start() {
         guard let socket, channel == nil else { return }
         do {
-            channel = try lane.backend.accept(from: socket, self)
+            channel = try lane.network.accept(from: socket, self)
         } catch {
             log.log(.error, "listener cannot accept", [LogField("listener", name), LogField("error", error)])
         }
@@ -143,7 +143,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
 
     /// Stops accepting until `start`. New connections wait in the kernel's accept queue meanwhile.
     private func pause() {
-        if let channel { lane.backend.remove(channel) }
+        if let channel { lane.network.remove(channel) }
         channel = nil
     }
 
@@ -232,7 +232,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
             ])
         lane.schedule(afterMilliseconds: Self.refusalMilliseconds) { [weak self] in
             guard let self, let channel = self.channel else { return }
-            lane.backend.resumeAccepting(channel)
+            lane.network.resumeAccepting(channel)
         }
     }
 }

@@ -31,11 +31,10 @@ public struct TransportSettings: Sendable {
     public init() {}
 }
 
-/// The configuration of a `LaneGroup`: threads, network back end and memory limits.
+/// The configuration of a `LaneGroup`: threads and memory limits.
 public struct LaneSettings: Sendable {
     /// The number of lanes, each with its own thread.
     public var laneCount: Int
-    public var backend = NetworkChoice.auto
     /// The memory limit for requests in flight, for all lanes together (queued.max.request.bytes). It is
     /// raised if needed to fit a receive buffer for each lane.
     public var requestMemoryByteCount = 256 << 20

@@ -40,8 +40,8 @@ struct ListenerBinding {
             do throws(IOError) {
                 return try listen(name, address)
             } catch {
-                // The kernel closes the rings of a killed process, and with them its port, after the process
-                // has gone: until then the port is in use and no process holds it.
+                // The kernel may close the sockets of a killed process only after its descriptors have gone.
+                // Until then the port is in use, and no process holds it.
                 guard error.errno == .addressInUse, waits > 0, PortHolder.describe(port: address.port) == nil
                 else { throw error }
                 waits -= 1

@@ -10,11 +10,6 @@ public struct RingCompletion: Sendable {
     public let userData: UInt64
     /// What the system call would have returned, an error number negated.
     public let result: Int32
-    /// The kernel's completion flags (IORING_CQE_F_...).
-    public let flags: UInt32
-
-    /// Whether more completions of the same request follow (multishot requests).
-    public var hasMore: Bool { flags & 2 != 0 }
 }
 
 /// An io_uring: a queue of requests to the kernel and a queue of their completions, both shared memory.
@@ -27,15 +22,13 @@ public final class SubmissionRing {
     private let ring: UnsafeMutablePointer<io_uring>
     /// Set up disabled and enabled by the first thread that uses it, which thereby becomes the owner.
     private var isEnabled: Bool
-    /// Requests that were prepared and whose last completion was not drained yet.
+    /// Requests that were prepared and whose completion was not drained yet.
     public private(set) var outstanding = 0
     /// How the kernel runs completions: `deferred`, `cooperative` or `plain`; for the log.
     public let mode: String
     /// Lowers the number of the kernel's workers for files, by default four for each core. The first
     /// submission applies it, because the workers belong to the submitting thread.
     var workerLimit: Int?
-
-    private static let ownCompletionSize: UInt32 = 1 << 3
 
     /// The ways to set up a ring, the best first; older kernels answer EINVAL to those they do not know.
     private static let modes: [(name: String, flags: UInt32)] = {
@@ -55,12 +48,11 @@ public final class SubmissionRing {
         ]
     }()
 
-    /// - Parameters:
-    ///   - entries: requests that can be prepared between two submissions; rounded up to a power of two.
-    ///   - completionEntries: completions that wait to be drained; nil for twice the entries.
+    /// - Parameter entries: requests that can be prepared between two submissions; rounded up to a power of
+    ///   two. The completion queue holds twice as many.
     /// - Throws: what io_uring_setup answers: `notPermitted` under a seccomp filter or the sysctl
     ///   kernel.io_uring_disabled, `notImplemented` where the kernel has no io_uring.
-    public init(entries: Int, completionEntries: Int? = nil) throws(IOError) {
+    public init(entries: Int) throws(IOError) {
         ring = UnsafeMutablePointer<io_uring>.allocate(capacity: 1)
         ring.initialize(to: io_uring())
         var refusal = IOError(.ring, "io_uring_setup", .invalidArgument)
@@ -69,10 +61,6 @@ public final class SubmissionRing {
                 let queue = ring
                 var parameters = io_uring_params()
                 parameters.flags = candidate.flags
-                if let completionEntries {
-                    parameters.flags |= Self.ownCompletionSize
-                    parameters.cq_entries = UInt32(completionEntries)
-                }
                 _ = try SystemCall.negated(.ring, "io_uring_setup") {
                     io_uring_queue_init_params(UInt32(entries), queue, &parameters)
                 }
@@ -108,7 +96,6 @@ public final class SubmissionRing {
             "allow io_uring_setup, io_uring_enter and io_uring_register in the seccomp profile, and see the"
                 + " sysctl kernel.io_uring_disabled"
         case .notImplemented: "the kernel was built without io_uring"
-        case .notSupported: "io_uring of this kernel is too old: 5.13 is the first that will do"
         case .noMemory: "raise the limit of locked memory (ulimit -l)"
         case .tooManyOpenFiles: "raise the limit of open files (ulimit -n)"
         default: "see io_uring_setup(2)"
@@ -211,23 +198,6 @@ public final class SubmissionRing {
         return true
     }
 
-    /// Prepares to be told of each change of `descriptor` to one of `conditions` (poll(2)), at once if one
-    /// holds already, until a completion says that nothing follows.
-    func prepareEdges(_ descriptor: Int32, _ conditions: UInt32, userData: UInt64) -> Bool {
-        guard let entry = nextEntry(userData) else { return false }
-        io_uring_prep_poll_multishot(entry, descriptor, conditions)
-        Self.finish(entry, userData, linked: false)
-        return true
-    }
-
-    /// Prepares to cancel the requests made with `target`, which then complete with `canceled`.
-    public func prepareCancel(_ target: UInt64, userData: UInt64) -> Bool {
-        guard let entry = nextEntry(userData) else { return false }
-        io_uring_prep_cancel64(entry, target, 0)
-        Self.finish(entry, userData, linked: false)
-        return true
-    }
-
     // MARK: Submitting and waiting
 
     private func enable() throws(IOError) {
@@ -299,29 +269,6 @@ public final class SubmissionRing {
         return try accepted { answer == -EINTR ? 0 : answer }
     }
 
-    /// Whether `submitAndIdle` differs from `submitAndWait`: IORING_FEAT_NO_IOWAIT, since Linux 6.15.
-    var canIdle: Bool { ring.pointee.features & (1 << 17) != 0 }
-
-    /// As `submitAndWait`, for a wait that is not for a disk. Unless it is told otherwise, Linux counts a
-    /// thread that waits with any request outstanding, even a poll, as iowait and as I/O pressure.
-    func submitAndIdle(nanoseconds: UInt64?) throws(IOError) -> Bool {
-        guard canIdle, nanoseconds != 0 else { return try submitAndWait(nanoseconds: nanoseconds) }
-        try enable()
-        let preparedCount = io_uring_sq_ready(ring)
-        if preparedCount == 0 && io_uring_cq_ready(ring) > 0 { return true }
-        // liburing before 2.10 cannot pass the flag, so this publishes the prepared requests in its place.
-        // The kernel reads the tail only during this thread's system calls, so a plain store is enough.
-        ring.pointee.sq.sqe_head = ring.pointee.sq.sqe_tail
-        ring.pointee.sq.ktail.pointee = ring.pointee.sq.sqe_tail
-        let number = ring.pointee.ring_fd
-        // Not repeated after EINTR with the full time again: the caller looks at its clock and comes back.
-        return try accepted {
-            let answer = dmq_enter_ring_idly(
-                number, preparedCount, nanoseconds.map { Int64(clamping: $0) } ?? -1)
-            return answer == -EINTR ? 0 : answer
-        }
-    }
-
     /// Whether there are completions to drain, or some that the kernel holds back until it is entered.
     public var hasCompletions: Bool {
         let heldBack: UInt32 = 1 << 1 | 1 << 2
@@ -342,12 +289,11 @@ public final class SubmissionRing {
                 guard let entry = entries[index] else {
                     invariantFailed("completion \(index) of \(count) is null")
                 }
-                let completion = RingCompletion(
-                    userData: entry.pointee.user_data, result: entry.pointee.res, flags: entry.pointee.flags)
+                let completion = RingCompletion(userData: entry.pointee.user_data, result: entry.pointee.res)
                 completions.initializeElement(at: index, to: completion)
-                if !completion.hasMore { outstanding -= 1 }
                 index += 1
             }
+            outstanding -= count
             io_uring_cq_advance(ring, UInt32(count))
             return count
         }

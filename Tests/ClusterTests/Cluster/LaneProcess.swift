@@ -40,7 +40,6 @@ final class LaneProcess {
         self.address = address
         self.simulation = simulation
         var settings = LaneSettings(laneCount: laneCount)
-        settings.backend = .epoll
         settings.keptMemoryByteCount = 1 << 20
         group = try LaneGroup(settings, timeSource: clock, log: .silent)
         let network: SimulatedNetwork = simulation.network

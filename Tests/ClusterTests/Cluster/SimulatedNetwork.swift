@@ -7,7 +7,7 @@ import Transport
 /// each other. Connections are reset now and then.
 final class SimulatedNetwork {
     private unowned let simulation: ClusterSimulation
-    private let backend: any NetworkBackend
+    private let poller: ReadinessNetwork
     private var connections: [SimulatedConnection] = []
     /// Some connection has lost an end since the last look.
     private var hasClosed = false
@@ -32,9 +32,8 @@ final class SimulatedNetwork {
 
     init(_ simulation: ClusterSimulation) throws(IOError) {
         self.simulation = simulation
-        backend = try NetworkBackends.make(
-            .epoll, pool: FrameMemory(limitByteCount: 64 << 20, keptByteCount: 1 << 20).readAhead,
-            log: .silent)
+        poller = try ReadinessNetwork(
+            pool: FrameMemory(limitByteCount: 64 << 20, keptByteCount: 1 << 20).readAhead)
     }
 
     // MARK: Connecting
@@ -92,7 +91,7 @@ final class SimulatedNetwork {
     /// Takes what processes have sent.
     func collect() {
         // Once more while it is known that there is more.
-        repeat { backend.poll(waitNanoseconds: 0) } while backend.isOwed
+        repeat { poller.poll(waitNanoseconds: 0) } while poller.isOwed
         if hasClosed { connections.removeAll { $0.isOver } }
         hasClosed = false
     }
@@ -101,14 +100,14 @@ final class SimulatedNetwork {
     private func open(_ socket: Socket, _ connection: SimulatedConnection, _ side: Int) throws(IOError) {
         try socket.setNonBlocking()
         let end = NetworkEnd(self, connection, side, socket)
-        end.channel = try backend.add(socket, end)
+        end.channel = try poller.add(socket, end)
         connection.ends[side] = end
         receive(end)
     }
 
     func receive(_ end: NetworkEnd) {
         if let channel = end.channel {
-            backend.receive(channel, into: nil, sharedLimit: Self.receivedByteCount)
+            poller.receive(channel, into: nil, sharedLimit: Self.receivedByteCount)
         }
     }
 
@@ -119,7 +118,7 @@ final class SimulatedNetwork {
     }
 
     func close(_ connection: SimulatedConnection, _ side: Int) {
-        if let channel = connection.ends[side]?.channel { backend.remove(channel) }
+        if let channel = connection.ends[side]?.channel { poller.remove(channel) }
         connection.ends[side] = nil
         hasClosed = true
     }

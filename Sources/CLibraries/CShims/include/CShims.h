@@ -44,9 +44,9 @@ int dmq_lower_priority(void);
 /// declares io_uring_enable_rings but its library does not export it. Returns 0, or -1 with errno set.
 int dmq_enable_ring(int descriptor);
 
-/// Submits the prepared requests of an io_uring and waits for one completion, which does not count as iowait.
-/// Needs Linux 6.15. Negative `nanoseconds` are no limit. Returns the number submitted, or the error negated.
-int dmq_enter_ring_idly(int descriptor, unsigned preparedCount, int64_t nanoseconds);
+/// epoll_wait(2) with a time-out in nanoseconds, of less than a second. Needs Linux 5.11; glibc has
+/// epoll_pwait2 only since 2.35. Returns the number of events, or -1 with errno set.
+int dmq_epoll_wait_briefly(int descriptor, void *events, int capacity, int nanoseconds);
 
 /// The kernel's ID of the calling thread.
 int dmq_thread_id(void);

@@ -20,20 +20,11 @@ extension BrokerConfiguration {
 
     package var laneSettings: LaneSettings {
         var result = LaneSettings(laneCount: laneCount)
-        result.backend = backEnd
         result.requestMemoryByteCount = memory.requestByteCount
         result.responseMemoryByteCount = memory.responseByteCount
         result.socketMemoryByteCount = memory.socketByteCount
         result.keptMemoryByteCount = memory.keptByteCount
         return result
-    }
-
-    private var backEnd: NetworkChoice {
-        switch settings[BrokerSettings.backEnd] {
-        case .automatic: .auto
-        case .ring: .ioUring
-        case .epoll: .epoll
-        }
     }
 
     package var appendQueue: AppendQueueChoice {

@@ -37,8 +37,8 @@ extension BrokerSettings {
             + " partitions; 0: one per core")
     public static let backEnd = BrokerSetting<BackEndChoice>(
         "dmq.io.back.end", default: .automatic,
-        meaning: "the kernel interface for network and disk I/O; `auto` uses io_uring, or epoll if"
-            + " io_uring is unavailable; before Linux 6.15 it uses epoll for the network")
+        meaning: "the kernel interface for disk writes and syncs; `auto` uses io_uring, or epoll if"
+            + " io_uring is unavailable; connections always use epoll")
     public static let usesHugePages = BrokerSetting<Bool>(
         "dmq.huge.pages.enable", default: false,
         meaning: "whether a busy node moves its heap to huge pages; with thousands of partitions this saves"

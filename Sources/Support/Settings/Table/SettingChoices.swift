@@ -39,7 +39,7 @@ public enum InitialFeaturesChoice: String, SettingChoice {
     case kafka39 = "kafka-3.9"
 }
 
-/// The kernel interface for network and disk I/O (`dmq.io.back.end`).
+/// The kernel interface for disk writes and syncs (`dmq.io.back.end`).
 public enum BackEndChoice: String, SettingChoice {
     /// io_uring if it is available, otherwise epoll.
     case automatic = "auto"

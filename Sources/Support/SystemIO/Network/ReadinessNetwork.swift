@@ -1,14 +1,12 @@
 internal import Base
 internal import Glibc
 
-/// The network by readiness and calls that do not wait.
+/// A lane's source of network events: one wait in epoll covers all connections, listeners and descriptors.
 ///
-/// What the kernel said of a connection is remembered until it said that it would block, or gave less than
-/// was asked for: connections are watched for changes only. Listeners and descriptors under watch are told of
-/// as long as there is something. Where readiness comes from is the poller's: epoll or a ring.
-final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
-    var name: String { poller.name }
-
+/// A connection is watched for changes only, so it counts as readable until a receive would block or gives
+/// less than was asked for. Sending bypasses this class: `Socket.sendNow` does not block, and the caller uses
+/// `awaitWritable` if the socket's buffer is full. The first thread that polls owns the object.
+public final class ReadinessNetwork {
     private var places: ContiguousArray<ChannelPlace> = []
     private var states: ContiguousArray<ChannelState> = []
     private var free: ContiguousArray<UInt32> = []
@@ -17,37 +15,39 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
     private var memory: SharedReceiveMemory
     /// Of this poll.
     private var receivedByteCount = 0
-    private let poller: Poller
+    private let poller: EpollPoller
 
     /// Connections accepted at once from one listener, so that a flood of them does not hold up the others.
-    private static var acceptsPerEvent: Int { 64 }
+    private static let acceptsPerEvent = 64
     /// A poll that has received so much receives no more from connections that it has served: more would
     /// leave the processor's cache before it is worked off, and keep the others waiting.
-    private static var gatheredByteCount: Int { 512 << 10 }
+    private static let gatheredByteCount = 512 << 10
     /// How often a poll goes back to a connection. Bounds what many small receives cost the others.
-    private static var furtherRounds: Int { 16 }
+    private static let furtherRounds = 16
 
     /// - Parameter pool: where memory to receive into comes from.
-    init(_ poller: Poller, pool: BufferShare) {
-        self.poller = poller
+    /// - Throws: when the process has no descriptors left.
+    public init(pool: BufferShare) throws(IOError) {
+        poller = try EpollPoller()
         memory = SharedReceiveMemory(pool: pool)
     }
 
     // MARK: Channels
 
-    func add(_ socket: Socket, _ handler: any ChannelHandler) throws(IOError) -> ChannelID {
+    /// Adds a connection. The handler is held until `remove`.
+    public func add(_ socket: Socket, _ handler: any ChannelHandler) throws(IOError) -> ChannelID {
         try register(socket.descriptor, socket, .connection(handler), .edges)
     }
 
-    func accept(from listener: Socket, _ handler: any AcceptHandler) throws(IOError) -> ChannelID {
+    /// Adds a listening socket, and accepts its connections from now on.
+    public func accept(from listener: Socket, _ handler: any AcceptHandler) throws(IOError) -> ChannelID {
         try register(listener.descriptor, listener, .listener(handler), .level)
     }
 
-    func watch(
-        _ descriptor: Int32, changesOnly: Bool, _ handler: any ReadinessHandler
-    ) throws(IOError) -> ChannelID {
-        let mode: WatchMode = changesOnly ? .edges : .level
-        return try register(descriptor, nil, .descriptor(handler, mode), mode)
+    /// Watches an event descriptor that stays open until `remove`. Each signal is reported once, whether the
+    /// earlier ones were read or not. One report without a signal is possible.
+    public func watch(_ descriptor: Int32, _ handler: any ReadinessHandler) throws(IOError) -> ChannelID {
+        try register(descriptor, nil, .descriptor(handler), .edges)
     }
 
     private func register(
@@ -75,7 +75,8 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         return channel
     }
 
-    func secure(_ channel: ChannelID, with session: TLSSession) {
+    /// Has what a connection receives from now on decrypted by `session`, whose handshake is done.
+    public func secure(_ channel: ChannelID, with session: TLSSession) {
         guard let index = index(of: channel) else { return }
         places[index].session = session
         states[index].isSecure = true
@@ -83,15 +84,17 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         states[index].isReadable = true
     }
 
-    func resumeAccepting(_ channel: ChannelID) {
+    /// Goes on accepting after `acceptFailed`.
+    public func resumeAccepting(_ channel: ChannelID) {
         guard let index = index(of: channel), states[index].isPaused else { return }
         states[index].isPaused = false
-        poller.watchAgain(states[index].descriptor, .level, channel.number)
+        poller.change(states[index].descriptor, to: .level, channel.number)
     }
 
-    func remove(_ channel: ChannelID) {
+    /// Forgets a channel: its handler is not called again. The socket is closed with its last reference.
+    public func remove(_ channel: ChannelID) {
         guard let index = index(of: channel) else { return }
-        poller.forget(states[index].descriptor, channel.number, places[index].socket)
+        poller.forget(states[index].descriptor)
         let generation = states[index].generation &+ 1
         places[index] = ChannelPlace()
         states[index] = ChannelState()
@@ -108,7 +111,9 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
 
     // MARK: Asking
 
-    func receive(_ channel: ChannelID, into own: BufferSlice?, sharedLimit: Int) {
+    /// Asks for the next bytes of a connection, once: into `own` as far as it reaches, then at most
+    /// `sharedLimit` bytes into shared memory. One of them must have room.
+    public func receive(_ channel: ChannelID, into own: BufferSlice?, sharedLimit: Int) {
         guard let index = index(of: channel) else { return }
         invariant(!states[index].wantsReceive, "a second receive of one connection")
         invariant(own != nil || sharedLimit > 0, "a receive of nothing")
@@ -118,7 +123,10 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         queueIfReadable(channel, index)
     }
 
-    func awaitReadable(_ channel: ChannelID, isMoreNeeded: Bool) {
+    /// Asks to be told once when there are bytes to receive, without taking them.
+    /// - Parameter isMoreNeeded: those that are there were looked at and are too few. The socket must know
+    ///   how many are enough (`Socket.setReadableByteCount`).
+    public func awaitReadable(_ channel: ChannelID, isMoreNeeded: Bool) {
         guard let index = index(of: channel) else { return }
         // What comes from now on is a new change.
         if isMoreNeeded { states[index].isReadable = false }
@@ -126,8 +134,9 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         queueIfReadable(channel, index)
     }
 
-    /// Told by the next change, which the kernel's refusal has armed.
-    func awaitWritable(_ channel: ChannelID) {
+    /// Asks to be told once when the kernel takes bytes again. Call it after a send that would have blocked,
+    /// or after a connect was begun: only then does epoll report a change.
+    public func awaitWritable(_ channel: ChannelID) {
         guard let index = index(of: channel) else { return }
         states[index].wantsWritable = true
     }
@@ -140,11 +149,15 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
 
     // MARK: Polling
 
-    /// What is known to be ready, and what the poller could not pass on, wait for the next poll.
-    var isOwed: Bool { !ready.isEmpty || poller.isOwed }
+    /// Whether a connection is known to be ready, and is served only by the next poll.
+    public var isOwed: Bool { !ready.isEmpty }
 
+    /// Delivers what has happened; when nothing has, waits for it up to `waitNanoseconds` (nil: without
+    /// limit; 0: not at all). Does not wait while asked-for bytes are known to be there.
+    /// - Parameter observer: told of the wait, if there is one.
+    /// - Returns: whether anything has happened.
     @discardableResult
-    func poll(waitNanoseconds: UInt64?, _ observer: (any WaitObserver)?) -> Bool {
+    public func poll(waitNanoseconds: UInt64?, _ observer: (any WaitObserver)? = nil) -> Bool {
         let wait = ready.isEmpty ? waitNanoseconds : 0
         let count = poller.wait(nanoseconds: wait, wait == 0 ? nil : observer)
         receivedByteCount = 0
@@ -184,26 +197,10 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         guard let index = index(of: channel) else { return }
         switch places[index].target {
         case .none: return
-        case .descriptor(let handler, let mode):
-            handler.descriptorReady()
-            if event.isLast { watchAgain(channel, mode) }
-        case .listener(let handler):
-            acceptAll(channel, index, handler)
-            if event.isLast { watchAgain(channel, .level) }
-        case .connection(let handler):
-            if let failure = event.failure {
-                handler.channelEnded(failure)
-                return
-            }
-            // Before the handlers: the next change is told of, however long they take.
-            if event.isLast { watchAgain(channel, .edges) }
-            takeEdges(event.conditions, channel, index, handler)
+        case .descriptor(let handler): handler.descriptorReady()
+        case .listener(let handler): acceptAll(channel, index, handler)
+        case .connection(let handler): takeEdges(event.conditions, channel, index, handler)
         }
-    }
-
-    private func watchAgain(_ channel: ChannelID, _ mode: WatchMode) {
-        guard let index = index(of: channel), !states[index].isPaused else { return }
-        poller.watchAgain(states[index].descriptor, mode, channel.number)
     }
 
     private func takeEdges(
@@ -242,7 +239,7 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
                 // A peer that gave up meanwhile takes nothing from the next.
                 if error == .connectionAborted { continue }
                 states[place].isPaused = true
-                poller.pause(states[place].descriptor, channel.number)
+                poller.change(states[place].descriptor, to: .paused, channel.number)
                 handler.acceptFailed(error)
                 return
             }
@@ -319,13 +316,11 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
     }
 }
 
-// Not within the class: types within a generic one are looked up at run time, whenever they are used.
-
 private enum ChannelTarget {
     case none
     case connection(any ChannelHandler)
     case listener(any AcceptHandler)
-    case descriptor(any ReadinessHandler, WatchMode)
+    case descriptor(any ReadinessHandler)
 }
 
 /// What a channel holds.
