@@ -11,13 +11,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 // Fields of a record batch, version 2.
 enum { crcAt = 17, checksummedFrom = 21, lastOffsetDeltaAt = 23, batchHeaderByteCount = 61 };
 
-enum { receiveByteCount = 4 << 20, answersByteCount = 64 << 10, eventLimit = 512, parkedLimit = 1024 };
+enum { receiveByteCount = 4 << 20, answersByteCount = 64 << 10, eventLimit = 512 };
 
 /// Blocks are had ahead of what is written, so that a sync finds the file's attributes as they were.
 enum { allocationStep = 16 << 20 };
@@ -43,11 +44,9 @@ typedef struct {
     int socket;
     /// Something went wrong, or the other side has gone.
     int isDone;
-    int isParked;
     size_t received;
     size_t answered;
     unsigned char *bytes;
-    unsigned char fetch[fetchByteCount];
     unsigned char answers[answersByteCount];
 } peer;
 
@@ -55,9 +54,6 @@ typedef struct {
     int directory;
     int syncs;
     ceiling_log logs[partitionLimit];
-    /// Who waits for records behind the end of a partition.
-    peer *parked[parkedLimit];
-    int parkedCount;
 } ceiling;
 
 static void *sync_when_told(void *argument) {
@@ -133,13 +129,24 @@ static int take_produce(ceiling *server, peer *peer, unsigned char *frame, size_
     return 0;
 }
 
-/// Answers with whole batches by sendfile. Returns 1 when there are none yet, -1 on failure.
-static int answer_fetch(ceiling *server, peer *peer, const unsigned char *frame) {
+static int send_file(int socket, int file, int64_t position, size_t byteCount) {
+    off_t at = position;
+    while (byteCount > 0) {
+        ssize_t sent = sendfile(socket, file, &at, byteCount);
+        if (sent < 0 && errno == EINTR) continue;
+        if (sent <= 0) return -1;
+        byteCount -= (size_t)sent;
+    }
+    return 0;
+}
+
+/// Answers with whole batches by sendfile. Returns -1 on failure, also if there are none.
+static int answer_fetch(ceiling *server, peer *peer, const unsigned char *frame, size_t byteCount) {
+    if (byteCount != fetchByteCount) return -1;
     uint32_t partition = get32(frame + fetchPartitionAt);
     ceiling_log *log = log_of(server, partition);
     int64_t offset = (int64_t)get64(frame + fetchOffsetAt);
-    if (!log || offset < 0 || offset > log->offset) return -1;
-    if (offset == log->offset) return 1;
+    if (!log || offset < 0 || offset >= log->offset) return -1;
     int64_t position = offset / log->batchRecordCount * log->batchByteCount;
     int64_t length = (int64_t)get32(frame + fetchMaximumAt);
     if (length > log->position - position) length = log->position - position;
@@ -163,24 +170,12 @@ static int answer_fetch(ceiling *server, peer *peer, const unsigned char *frame)
     to = put32(to, UINT32_MAX);
     put32(to, (uint32_t)length);
     if (dmq_send_all(peer->socket, head, sizeof head, MSG_MORE) != 0) return -1;
-    return dmq_send_file(peer->socket, log->file, position, (size_t)length);
-}
-
-/// Answers now, or when there is something to answer with.
-static int take_fetch(ceiling *server, peer *peer, const unsigned char *frame, size_t byteCount) {
-    if (byteCount != fetchByteCount) return -1;
-    int result = answer_fetch(server, peer, frame);
-    if (result != 1) return result;
-    if (peer->isParked || server->parkedCount == parkedLimit) return -1;
-    memcpy(peer->fetch, frame, fetchByteCount);
-    peer->isParked = 1;
-    server->parked[server->parkedCount++] = peer;
-    return 0;
+    return send_file(peer->socket, log->file, position, (size_t)length);
 }
 
 static int take(ceiling *server, peer *peer, unsigned char *frame, size_t byteCount) {
     uint16_t key = byteCount < fetchAnswerErrorAt ? UINT16_MAX : get16(frame + apiKeyAt);
-    if (key == fetchKey) return take_fetch(server, peer, frame, byteCount);
+    if (key == fetchKey) return answer_fetch(server, peer, frame, byteCount);
     if (peer->answered + sizeByteCount + produceAnswerByteCount > answersByteCount) return -1;
     if (key == produceKey) return take_produce(server, peer, frame, byteCount);
     if (key != metadataKey) return -1;
@@ -223,19 +218,6 @@ static int sync_logs(ceiling *server) {
     return result;
 }
 
-/// Those for whom something has come by now get it.
-static void answer_parked(ceiling *server) {
-    int kept = 0;
-    for (int number = 0; number < server->parkedCount; number++) {
-        peer *peer = server->parked[number];
-        int result = peer->isDone ? -1 : answer_fetch(server, peer, peer->fetch);
-        if (result < 0) peer->isDone = 1;
-        peer->isParked = result == 1;
-        if (peer->isParked) server->parked[kept++] = peer;
-    }
-    server->parkedCount = kept;
-}
-
 static int accept_peer(int poll, int listener) {
     int yes = 1, socket = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     peer *new = socket < 0 ? NULL : calloc(1, sizeof *new);
@@ -269,8 +251,6 @@ static int serve_turn(ceiling *server, int poll, int listener) {
         if (dmq_send_all(peer->socket, peer->answers, peer->answered, 0) != 0) peer->isDone = 1;
         peer->answered = 0;
     }
-    answer_parked(server);
-    // One that was parked and failed has an event of its own in the next turn.
     for (int number = 0; number < count; number++) {
         peer *peer = events[number].data.ptr;
         if (peer && peer->isDone) remove_peer(peer);

@@ -135,11 +135,7 @@ static int wait_until(int socket, uint64_t moment) {
 }
 
 int dmq_load_produce(dmq_load *load, uint64_t count, int inFlight, uint64_t interval, uint64_t *latencies) {
-    return dmq_load_produce_since(load, dmq_nanoseconds(), count, inFlight, interval, latencies);
-}
-
-int dmq_load_produce_since(
-    dmq_load *load, uint64_t start, uint64_t count, int inFlight, uint64_t interval, uint64_t *latencies) {
+    uint64_t start = dmq_nanoseconds();
     uint64_t started[inFlightLimit];
     uint64_t sent = 0, answered = 0;
     uint32_t first = load->correlation;
@@ -173,7 +169,8 @@ int dmq_load_produce_since(
 
 // MARK: Fetching
 
-int dmq_send_fetch(int socket, const fetch_request *request) {
+/// Sends a request for the records of a partition from an offset on.
+static int dmq_send_fetch(int socket, const fetch_request *request) {
     unsigned char bytes[sizeByteCount + fetchByteCount];
     unsigned char *to = put_head(put32(bytes, fetchByteCount), fetchKey, fetchVersion);
     put32(bytes + sizeByteCount + correlationAt, request->correlation);
@@ -188,7 +185,9 @@ int dmq_send_fetch(int socket, const fetch_request *request) {
     return dmq_send_all(socket, bytes, sizeof bytes, 0);
 }
 
-int64_t dmq_fetched_length(const unsigned char *head, const fetch_request *request, int *error) {
+/// Looks at what an answer has before its records. Returns their length; -1 when the answer is not what was
+/// asked for, or carries an error, which `error` gets.
+static int64_t dmq_fetched_length(const unsigned char *head, const fetch_request *request, int *error) {
     const unsigned char *answer = head + sizeByteCount;
     *error = (int16_t)get16(answer + fetchAnswerErrorAt);
     if (*error == 0) *error = (int16_t)get16(answer + fetchAnswerPartitionErrorAt);

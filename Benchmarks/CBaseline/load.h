@@ -38,14 +38,3 @@ typedef struct {
 /// Connects to 127.0.0.1, without delays for small requests, and with an end to waiting for a server that
 /// hangs; -1 on failure.
 int dmq_connect(int port);
-
-/// `dmq_load_produce` whose first request is due at `start`.
-int dmq_load_produce_since(
-    dmq_load *load, uint64_t start, uint64_t count, int inFlight, uint64_t interval, uint64_t *latencies);
-
-/// Sends a request for the records of a partition from an offset on.
-int dmq_send_fetch(int socket, const fetch_request *request);
-
-/// Looks at what an answer has before its records. Returns their length; -1 when the answer is not what was
-/// asked for, or carries an error, which `error` gets.
-int64_t dmq_fetched_length(const unsigned char *head, const fetch_request *request, int *error);

@@ -29,8 +29,6 @@ static dmq_processor_time processor_time(int who) {
 
 dmq_processor_time dmq_process_time(void) { return processor_time(RUSAGE_SELF); }
 
-dmq_processor_time dmq_thread_time(void) { return processor_time(RUSAGE_THREAD); }
-
 uint64_t dmq_nanoseconds(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);

@@ -7,7 +7,6 @@ needs Kafka, root or micromamba is skipped without them. What the programs have 
 
 import argparse
 import shutil
-import subprocess
 import sys
 import time
 import traceback
@@ -17,7 +16,7 @@ from pathlib import Path
 from benchmark_report.chart import latency_chart
 from benchmark_report.measurements import LEAST_RUNS, Measurements, describe_machine, kafka_version
 from benchmark_report.pages import CHART, PAGE, README, fill_blocks, with_machine, with_table
-from benchmark_report.parts import BESIDE_KAFKA, OTHER_NAMES, PARTS, PRINTED
+from benchmark_report.parts import BESIDE_KAFKA, PARTS
 from benchmark_report.summary import summary
 from common import ROOT, BenchmarkError, MissingRequirement
 from common.options import folder, new_parser
@@ -27,8 +26,7 @@ _SMOKE = Path(".build/benchmark-smoke")
 
 
 def parse_options(arguments: Sequence[str]) -> argparse.Namespace:
-    names = [*PARTS, *OTHER_NAMES, *PRINTED]
-    parser = new_parser("report", __doc__, names, rounds=LEAST_RUNS, has_nodes=False)
+    parser = new_parser("report", __doc__, list(PARTS), rounds=LEAST_RUNS, has_nodes=False)
     add = parser.add_argument
     add("--continue", dest="continues", action="store_true", help="measure only what has not been saved")
     add("--kafka", type=folder, help="an unpacked release of Kafka, to run beside dmq")
@@ -36,9 +34,7 @@ def parse_options(arguments: Sequence[str]) -> argparse.Namespace:
     options = parser.parse_args(arguments)
     if options.repeat < LEAST_RUNS:
         parser.error(f"--repeat must be at least {LEAST_RUNS}")
-    # These two are the same load, with and without Kafka.
-    others = OTHER_NAMES | ({"headline": "kafka"} if options.kafka else {"kafka": "headline"})
-    options.only = list(dict.fromkeys(others.get(part, part) for part in options.only or []))
+    options.only = list(dict.fromkeys(options.only or []))
     for part in options.only:
         if part in BESIDE_KAFKA and not options.kafka:
             parser.error(f"the part {part} needs --kafka")
@@ -61,14 +57,6 @@ def _write_part(part: str, options: argparse.Namespace, root: Path, machine: str
         (root / CHART).write_text(latency_chart(measured), encoding="utf-8")
 
 
-def _print_part(part: str, options: argparse.Namespace) -> None:
-    words = PRINTED[part].split()
-    if words[0] == "broker":
-        words += ["--directory", str(options.directory), "--repeat", str(options.repeat)]
-        words += ["--smoke"] if options.smoke else []
-    subprocess.run([options.program.with_name("dmq-bench"), *words], check=True)
-
-
 def write_report(options: argparse.Namespace, root: Path) -> None:
     """Rewrites the pages below `root`."""
     parts, machine = options.only or list(PARTS), describe_machine(options.directory)
@@ -81,11 +69,7 @@ def write_report(options: argparse.Namespace, root: Path) -> None:
     for part in parts:
         start, outcome = time.monotonic(), "written"
         try:
-            if part in PRINTED:
-                outcome = "printed, because the page has no table of it"
-                _print_part(part, options)
-            else:
-                _write_part(part, options, root, machine)
+            _write_part(part, options, root, machine)
         except MissingRequirement as error:
             outcome = f"skipped: {error}"
         except Exception as error:

@@ -248,19 +248,3 @@ PARTS: dict[str, Callable[[Measurements], str]] = {
     "queues": _queues,
     "partitions": _partitions,
 }
-# Further names that --only takes, and the part with their figures.
-OTHER_NAMES = {
-    "keyed-at-rate": "keyed",
-    "keyed-unlimited": "keyed",
-    "storage": "broker",
-    "tiering": "backfill",
-}
-# Names that --only takes for benchmarks without a table on the page. Their output is printed.
-PRINTED = {
-    "headline": f"broker workload {_UNLIMITED}",
-    "keyed-cloud": "broker keyed --partitions 100 --nodes 3 --rate 2000 --duration 10s --disk cloud",
-    "planner": "planner",
-    "requests": "broker requests",
-    "scrub": f"broker scrub --total-bytes 512MiB {_SHORT}",
-    "mirrors": "broker mirror --durability synced --duration 4s",
-}

@@ -15,7 +15,7 @@ from benchmark_report.chart import stand_alone_chart, typical_run
 from benchmark_report.command import parse_options, write_report
 from benchmark_report.measurements import Comparison, Measurements
 from benchmark_report.pages import PAGE, README, fill_blocks, read_blocks, with_machine, with_table
-from benchmark_report.parts import BESIDE_KAFKA, FULL, PARTS, PRINTED
+from benchmark_report.parts import BESIDE_KAFKA, FULL, PARTS
 from benchmark_report.summary import summary
 from benchmark_report.versions import outdated_blocks
 from common import ROOT, BenchmarkError
@@ -168,16 +168,6 @@ class FigureTests(unittest.TestCase):
         for p99 in (1000, 90, 200):
             (folder / str(p99)).write_text(json.dumps({"acknowledgementMicroseconds": {"p99": p99}}))
         self.assertEqual(typical_run(folder.iterdir()).name, "200")
-
-
-class OptionTests(unittest.TestCase):
-    def test_the_released_parts_that_needed_no_kafka_still_need_none(self):
-        released = (
-            "backfill broker headline kafka keyed-at-rate keyed-cloud keyed-unlimited mirrors partitions"
-        )
-        released += " planner queues replication requests scrub small-batches storage tiering tls"
-        parts = parse_options(["--program", __file__, "--only", *released.split()]).only
-        self.assertEqual(set(parts) - {*PARTS, *PRINTED}, set())
 
 
 class RunTests(unittest.TestCase):

@@ -124,7 +124,7 @@ def test_the_cluster_is_that_of_the_current_profile(system):
     assert "profile" not in bench(system, "produce", "--records", 1, "--profile", "here").errors
 
     program = system.dmq.with_name("dmq-bench")
-    for words in (["produce"], ["run", "latency", "-o", system.new_path("result")], ["topics"]):
+    for words in (["produce"], ["run", "latency", "-o", system.new_path("result")]):
         status, shown = at_terminal([program, *words], "n")
         assert status == 1 and "Continue?" in shown
     assert names(system, broker.address, "topic") == ["dmq-bench"]

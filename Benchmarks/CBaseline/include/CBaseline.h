@@ -24,9 +24,6 @@ typedef struct {
 /// Of the whole process, kernel workers that serve its rings included.
 dmq_processor_time dmq_process_time(void);
 
-/// Of the calling thread.
-dmq_processor_time dmq_thread_time(void);
-
 /// CLOCK_MONOTONIC in nanoseconds.
 uint64_t dmq_nanoseconds(void);
 
@@ -139,65 +136,19 @@ int dmq_journal_create(const char *path, int mebibytes);
 /// - `latencies`: room for one an append, from when it was due until it is acknowledged.
 int dmq_baseline_scatter(const int *files, const dmq_scatter_plan *plan, uint64_t *latencies);
 
-// MARK: Reading
-
-/// A TCP connection over loopback, and a thread that reads what comes and throws it away.
-typedef struct dmq_sink dmq_sink;
-
-/// - `bufferByteCount`: of both sockets' buffers.
-/// - `checks` non-zero: computes the CRC-32C of all that comes.
-dmq_sink *dmq_sink_start(int bufferByteCount, int checks);
-
-/// The socket to send to.
-int dmq_sink_socket(const dmq_sink *sink);
-
-/// Waits until `byteCount` bytes have come in all; -1 when the connection ends before.
-int dmq_sink_wait(dmq_sink *sink, uint64_t byteCount);
-
-/// The checksum of what has come so far, where it is computed.
-uint32_t dmq_sink_checksum(dmq_sink *sink);
-
-void dmq_sink_stop(dmq_sink *sink);
-
-/// Sends `byteCount` bytes from `position` of an open file to a socket by sendfile.
-int dmq_send_file(int socket, int file, int64_t position, size_t byteCount);
-
-/// Sends a file whole, `sliceByteCount` at a time. Returns the bytes sent, -1 on failure.
-int64_t dmq_baseline_send(
-    int socket, int file, size_t sliceByteCount, uint64_t *latencies, int latencyCapacity);
-
 // MARK: Recovering
 
 /// Reads a segment from its start to its end, `windowByteCount` at a time, and checks the CRC of each batch.
 /// Returns the bytes of sound batches, -1 on failure; `hash` gets what the checksums add up to.
 int64_t dmq_baseline_recover(const char *path, size_t windowByteCount, uint64_t *hash);
 
-// MARK: Looking up
-
-/// An array of offset and position, relative and big endian as in an index file, mapped.
-typedef struct dmq_index dmq_index;
-
-dmq_index *dmq_index_map(const char *path);
-
-/// Floor searches for `count` offsets that a generator makes from `seed`, each below `offsetLimit`. Returns
-/// the sum of the positions found.
-uint64_t dmq_index_search(const dmq_index *index, uint64_t count, uint64_t seed, uint64_t offsetLimit);
-void dmq_index_unmap(dmq_index *index);
-
-// MARK: Opening
-
-/// Lists a directory and asks for the attributes of each file, and opens and closes the last log file: what
-/// opening a log cannot do without. Returns the number of files, -1 on failure; `hash` gets the sum of their
-/// sizes.
-int64_t dmq_baseline_list(const char *path, uint64_t *hash);
-
 // MARK: A broker
 
 /// Serves Produce and Fetch requests like those of `dmq_load` on a port of its own at 127.0.0.1, which it
 /// prints, until the process is killed: each batch is received, its CRC-32C checked, its base offset set,
 /// written to the partition's file in `path` and answered; with `syncs` after one fdatasync a file for all
-/// that came at once, all files at the same time. Answers with records are sent by sendfile, once there are
-/// some. One thread does all but the syncs. Returns -1 when it cannot go on.
+/// that came at once, all files at the same time. Answers with records are sent by sendfile. One thread
+/// does all but the syncs. Returns -1 when it cannot go on.
 int dmq_ceiling_serve(const char *path, int syncs);
 
 /// A connection to a broker or to the ceiling, and the requests to send to either: real ones, made
@@ -252,27 +203,6 @@ int dmq_load_fetch(
 
 /// Asks for the metadata of all topics and waits for the answer.
 int dmq_load_ask_metadata(dmq_load *load);
-
-/// Many small producers, each on a connection of its own with one request at a time, and consumers at the
-/// tail, each of one partition, in turn.
-typedef struct dmq_crowd dmq_crowd;
-
-/// Connects them all. The producers send the requests that are prepared in `load`, one of them each, in turn,
-/// with batches that are all alike, of `batchRecordCount` records; the consumers wait for the first record of
-/// their partition, so there must be none yet. Null on failure.
-dmq_crowd *dmq_crowd_gather(
-    const dmq_load *load, int port, int producerCount, int consumerCount, uint64_t batchByteCount,
-    uint64_t batchRecordCount);
-
-/// Sends `count` requests in all, as fast as it goes, and waits for their answers.
-///
-/// - `latencies`: room for one a request, from when it was sent to its answer; may be null.
-/// - `delivered`: gets the number of records that all consumers got meanwhile.
-int dmq_crowd_produce(dmq_crowd *crowd, uint64_t count, uint64_t *latencies, uint64_t *delivered);
-
-/// Kafka's error code, where that is why something failed; else 0.
-int dmq_crowd_error(const dmq_crowd *crowd);
-void dmq_crowd_disperse(dmq_crowd *crowd);
 
 // MARK: Watching a log directory
 

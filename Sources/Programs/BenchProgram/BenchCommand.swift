@@ -6,7 +6,7 @@ enum BenchCommand {
     enum Action: String, CommandAction {
         case run, limit, report, workloads, produce, consume
         case endToEnd = "end-to-end"
-        case mixed, topics
+        case mixed
         case storage, broker, queue, tls, metadata, acl, planner, scale, client, volume
 
         /// Whether it parses a command line of its own, which begins after its name.
@@ -22,7 +22,6 @@ enum BenchCommand {
             case .consume: TrafficCommand.description(.consume)
             case .endToEnd: TrafficCommand.description(.endToEnd)
             case .mixed: TrafficCommand.description(.mixed)
-            case .topics: TopicsCommand.description
             case .storage: StorageCommand.description
             case .broker: BrokerCommand.description
             case .queue: QueueCommand.description

@@ -55,7 +55,6 @@ private func runTool(_ action: BenchCommand.Action, _ command: ParsedCommand) as
     switch action {
     case .report: try ReportCommand.run(command)
     case .workloads: try WorkloadsCommand.run(command)
-    case .topics: try await TopicsCommand.run(command)
     case .client: try await ClientCommand.run(command)
     case .queue: try await QueueCommand.run(command)
     case .volume: return VolumeCommand.run(command)

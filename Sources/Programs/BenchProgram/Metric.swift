@@ -49,9 +49,6 @@ extension Metric {
     /// `coreShare` under a name that differs from that of `processorTime`.
     static let brokerCoreShare = Metric("CPU of the brokers", coreShare.unit, coreShare.value)
     static let elapsed = Metric("time", "ms") { Double($0.wallNanoseconds) / 1e6 }
-    static let timePerOperation = Metric("time per operation", "ns") { sample in
-        sample.operationCount == 0 ? nil : Double(sample.wallNanoseconds) / Double(sample.operationCount)
-    }
     static let allocations = Metric("allocations per operation", "") { sample in
         sample.operationCount == 0 ? nil : Double(sample.allocationCount) / Double(sample.operationCount)
     }

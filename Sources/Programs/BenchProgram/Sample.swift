@@ -6,7 +6,7 @@ import CBaseline
 struct Sample {
     var byteCount: UInt64 = 0
     var recordCount: UInt64 = 0
-    /// Appends, reads, lookups: whatever the benchmark counts.
+    /// Appends, requests, batches: whatever the benchmark counts.
     var operationCount: UInt64 = 0
     var syncCount: UInt64 = 0
     /// Heap allocations of the measuring thread.
@@ -57,15 +57,12 @@ func growth(of counter: @escaping () -> Int?) -> () -> Double? {
 enum ProcessorTimeScope {
     /// The process's, kernel workers for its rings included.
     case process
-    /// The measuring thread's: where another thread only plays the peer.
-    case thread
     /// The CPU time of other processes together, with all their threads.
     case children([ChildProcess])
 
     var now: dmq_processor_time {
         switch self {
         case .process: return dmq_process_time()
-        case .thread: return dmq_thread_time()
         case .children(let children):
             var sum = dmq_processor_time()
             // What a thread has used is known when it sleeps, or at the kernel's next tick.

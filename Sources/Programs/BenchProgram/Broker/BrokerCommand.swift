@@ -5,8 +5,8 @@ import LogStorage
 /// `dmq-bench broker`: dmq's server and a server in C, as children of this program, under the same load.
 enum BrokerCommand {
     enum Action: String, CommandAction {
-        case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
-            ceiling, workload, keyed, backfill, scrub, tiering, mirror
+        case produce, consume, latency, requests, start, restart, replication, all, ceiling
+        case workload, keyed, backfill, scrub, tiering, mirror
         case batchCost = "batch-cost"
         case smallBatches = "small-batches"
         case idleFetches = "idle-fetches"
@@ -23,12 +23,8 @@ enum BrokerCommand {
         options: options,
         subcommands: [
             CommandDescription(name: "produce", summary: "One producer with large batches."),
-            CommandDescription(
-                name: "client", summary: "One producer with dmq's client: synced compared with page-cache."),
             CommandDescription(name: "consume", summary: "One consumer that reads from the page cache."),
             CommandDescription(name: "latency", summary: "Latency of single records at a fixed rate."),
-            CommandDescription(
-                name: "crowd", summary: "Many producers of single records, and consumers at the log's end."),
             CommandDescription(
                 name: "requests",
                 summary: "Instructions, allocations and other costs per request, counted by valgrind."),
@@ -39,9 +35,6 @@ enum BrokerCommand {
                 name: "start", summary: "Time from start to the first response; idle memory and CPU time."),
             CommandDescription(
                 name: "restart", summary: "Restart time and idle costs with many stored partitions."),
-            CommandDescription(
-                name: "groups",
-                summary: "Joins, heartbeats and commits in one large group and in many small ones."),
             CommandDescription(
                 name: "replication",
                 summary: "Compares three replicating nodes with one; runs the next three."),
@@ -152,9 +145,7 @@ enum BrokerCommand {
     private static let options =
         [
             CommandOption("record-bytes", .byteCount, default: "1KiB", summary: "size of a record's value"),
-            CommandOption(
-                "batch-bytes", .byteCount, default: "64KiB",
-                summary: "size of a batch; crowd always sends single records"),
+            CommandOption("batch-bytes", .byteCount, default: "64KiB", summary: "size of a batch"),
             CommandOption(
                 "partitions", .integer(1...5000), default: "6",
                 summary: "partitions of the topic; over 256 for workload, keyed, batch-cost and small-batches"
@@ -179,14 +170,11 @@ enum BrokerCommand {
                 "warm-up", .duration, default: "3s",
                 summary: "time to write before measuring, for loads that last for --duration"),
             CommandOption(
-                "producers", .integer(1...10_000), default: "1000",
-                summary: "crowd: number of producers; small-batches: 48"),
+                "producers", .integer(1...10_000), default: "48",
+                summary: "small-batches: number of producers"),
             CommandOption(
-                "consumers", .integer(0...1000), default: "50",
-                summary: "crowd: number of consumers; keyed, small-batches: none unless given"),
-            CommandOption(
-                "requests", .integer(1...100_000_000), default: "300000",
-                summary: "crowd: produce requests per run"),
+                "consumers", .integer(0...1000), default: "0",
+                summary: "keyed, small-batches: number of consumers"),
             CommandOption(
                 "stored-partitions", .integer(1...1_000_000), default: "10000",
                 summary: "restart: number of partitions"),
@@ -196,12 +184,6 @@ enum BrokerCommand {
             CommandOption(
                 "replicated-partitions", .integer(1...5000), default: "2000",
                 summary: "replication-partitions: number of partitions, each with three replicas"),
-            CommandOption(
-                "members", .integer(2...100_000), default: "1000",
-                summary: "groups: members of the large group"),
-            CommandOption(
-                "groups", .integer(2...1_000_000), default: "10000",
-                summary: "groups: number of groups with one member"),
             CommandOption(
                 "part", .choice(TieringPart.allCases.map(\.rawValue)), summary: "tiering: only this benchmark"
             ),

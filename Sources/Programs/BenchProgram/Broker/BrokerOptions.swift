@@ -20,18 +20,12 @@ struct BrokerOptions: Equatable {
     var duration = Duration.seconds(10)
     /// Before a run with dmq's client is measured.
     var warmUp = Duration.seconds(3)
-    var producerCount = 1000
-    var consumerCount = 50
-    var requestCount = 300_000
     /// Of a server that starts again.
     var storedPartitionCount = 10_000
     /// In each of them, up to the partitions of one topic.
     var storedBatchCount = 0
     /// Of a cluster.
     var replicatedPartitionCount = 2000
-    /// Of one group.
-    var memberCount = 1000
-    var groupCount = 10_000
     /// Path of the program `dmq`.
     var server = ClusterPlan.neighbour
     /// Settings of the server, `key=value`.
@@ -57,14 +51,9 @@ struct BrokerOptions: Equatable {
         reader.integer("partitions", &partitionCount)
         reader.integer("in-flight", &inFlight)
         reader.integer("rate", &rate)
-        reader.integer("producers", &producerCount)
-        reader.integer("consumers", &consumerCount)
-        reader.integer("requests", &requestCount)
         reader.integer("stored-partitions", &storedPartitionCount)
         reader.integer("stored-batches", &storedBatchCount)
         reader.integer("replicated-partitions", &replicatedPartitionCount)
-        reader.integer("members", &memberCount)
-        reader.integer("groups", &groupCount)
         reader.duration("duration", &duration)
         // A shorter run ends before the journal's second lap and the kernel's write-back.
         if BrokerCommand.Action(command) == .keyed, !command.has("duration"), !suite.isSmoke {
@@ -85,13 +74,8 @@ struct BrokerOptions: Equatable {
         totalByteCount = 2 << 20
         duration = .milliseconds(100)
         warmUp = .milliseconds(50)
-        producerCount = 20
-        consumerCount = 4
-        requestCount = 500
         storedPartitionCount = 20
         replicatedPartitionCount = 20
-        memberCount = 20
-        groupCount = 50
     }
 
     /// What is wrong with the options taken together; nil when nothing is.

@@ -10,13 +10,10 @@ struct BrokerSuite {
     func benchmarks(_ action: BrokerCommand.Action) throws -> [Benchmark] {
         switch action {
         case .produce: [.produce(options)]
-        case .client: [.client(options)]
         case .consume: [.consume(options)]
         case .latency: [.latency(options)]
-        case .crowd: [.crowd(options)]
         case .start: [.start(options)]
         case .restart: [.restart(options)]
-        case .groups: groups.map { $0.expecting([]) }
         case .replication: Benchmark.replication(options)
         case .replicationCost: Benchmark.replicationCosts(options)
         case .replicationLatency: [.replicationLatency(options)]
@@ -29,7 +26,7 @@ struct BrokerSuite {
         case .scrub: [.scrubCost(options), .scrubLatency(options), .repair(options)]
         case .tiering:
             (options.tieringPart.map { [$0] } ?? TieringPart.allCases).map { $0.benchmark(options) }
-        case .all: singleNode + groups + Benchmark.replication(synced(with(recordByteCount: 1 << 10)))
+        case .all: singleNode + Benchmark.replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
         case .requests, .idleFetches, .mirror, .ceiling, .bareNode: []
         }
@@ -48,8 +45,6 @@ struct BrokerSuite {
             .produce(synced(large)),
             .produce(synced(small), besidePageCache: true).expecting(asFast),
             .produce(synced(large), besidePageCache: true).expecting(asFast),
-            .client(small).expecting(asFast),
-            .client(large).expecting(asFast),
             .consume(small).expecting(cpu(0.25)),
             .consume(large).expecting(cpu(0.25)),
             // In milliseconds: 0.8 for one in a hundred, 3 for one in a thousand.
@@ -57,21 +52,9 @@ struct BrokerSuite {
                 Target(Metric.acknowledged[1], .atMost(800)), Target(Metric.acknowledged[2], .atMost(3000)),
             ]),
             .latency(synced(large)),
-            .crowd(small),
-            .crowd(small, besideOneProducer: true),
             .start(large).expecting([Target(.start, .atMost(50)), Target(.memory, .atMost(30)), idle]),
             .restart(large).expecting([Target(.start, .atMost(3000)), idle]),
         ]
-    }
-
-    /// One large group of either protocol, then many small ones.
-    private var groups: [Benchmark] {
-        let shapes = [
-            GroupShape(groupCount: 1, memberCount: options.memberCount),
-            GroupShape(groupCount: 1, memberCount: options.memberCount, usesConsumerProtocol: true),
-            GroupShape(groupCount: options.groupCount, memberCount: 1),
-        ]
-        return shapes.flatMap { shape in GroupPhase.allCases.map { .groups($0, shape, options) } }
     }
 
     private func with(recordByteCount: Int) -> BrokerOptions {

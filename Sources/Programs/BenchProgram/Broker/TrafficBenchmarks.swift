@@ -1,4 +1,3 @@
-import LoadGenerator
 import LogStorage
 
 // One node that takes or serves records.
@@ -16,25 +15,6 @@ extension Benchmark {
             let baseline =
                 besidePageCache ? options.with(\.durability, .pageCache).nodes() : options.nodes(.ceiling)
             return Sides(options.nodes(), beside: baseline) { try PreparedLoad($0, options).produceRun() }
-        }
-    }
-
-    /// What a program with a real client sees of the syncs. The client costs more than the server, and so
-    /// decides how fast it goes, if the disk keeps up.
-    static func client(_ options: BrokerOptions) -> Benchmark {
-        Benchmark(
-            title: "broker, produce \(options.recordByteCount.asBytes) records with a client, synced",
-            baselineName: "page cache", settings: options.shown(.record, .partitions, .batch, .runBytes),
-            metrics: Metric.brokerCosts
-        ) {
-            Sides(AckDurability.synced, beside: .pageCache) { durability in
-                let node = try options.with(\.durability, durability).nodes().start()
-                let recordCount = max(1, options.totalByteCount / options.recordByteCount)
-                let load = try options.with(\.warmUp, .zero).load(
-                    .produce, on: node, rate: nil, "--batch", "\(options.batchByteCount)",
-                    "--records", "\(recordCount)")
-                return try GeneratedLoad.measure(load, on: node)
-            }
         }
     }
 
@@ -72,27 +52,6 @@ extension Benchmark {
             Sides(try warmedUp(.dmq), beside: try warmedUp(.ceiling)) {
                 try produce(max(1, Int(options.durationNanoseconds / interval)), $0)
             }
-        }
-    }
-
-    /// Many producers of single records, and consumers at the tail.
-    /// - Parameter besideOneProducer: whether the baseline is dmq with one producer of large batches.
-    static func crowd(_ options: BrokerOptions, besideOneProducer: Bool = false) -> Benchmark {
-        let costs: [Metric] = [.timePerRecord, .processorTime, .userTime, .systemTime, .memory]
-        return Benchmark(
-            title: "broker, \(options.producerCount) producers of single \(options.recordByteCount.asBytes) "
-                + "records, \(options.consumerCount) consumers at the tail",
-            baselineName: besideOneProducer ? "one producer" : "C",
-            settings: options.shown(.usual) + [("requests", "\(options.requestCount)")],
-            metrics: [.records, .delivered] + costs + Metric.acknowledged
-        ) {
-            var sides = Sides(options.nodes(), beside: options.nodes(.ceiling)) {
-                try PreparedLoad($0, options, recordsPerBatch: 1).produceAsCrowd()
-            }
-            if besideOneProducer {
-                sides.baseline = { try PreparedLoad(options.nodes(), options).produceRun() }
-            }
-            return sides
         }
     }
 }

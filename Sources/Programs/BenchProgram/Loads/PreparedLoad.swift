@@ -118,26 +118,6 @@ final class PreparedLoad {
         return counted(sample, batchCount: count, try outcomes.withLock { $0 }.flatMap { try $0.get() })
     }
 
-    /// Measures many producers that each send their next request when the last one was acknowledged, and
-    /// consumers at the tail.
-    func produceAsCrowd() throws -> Sample {
-        let crowd = dmq_crowd_gather(
-            connections[0], cluster.port(of: 0), Int32(options.producerCount), Int32(options.consumerCount),
-            batchByteCount, UInt64(recordsPerBatch))
-        guard let crowd else { throw BenchmarkError.systemCall("cannot connect a crowd") }
-        defer { dmq_crowd_disperse(crowd) }
-        var latencies = [UInt64](repeating: 0, count: options.requestCount)
-        var deliveredCount: UInt64 = 0
-        func produce(_ count: Int) throws {
-            if dmq_crowd_produce(crowd, UInt64(count), &latencies, &deliveredCount) == 0 { return }
-            throw Self.failure("a crowd", dmq_crowd_error(crowd))
-        }
-        try produce(max(1, options.requestCount / 16))
-        var sample = try cluster.measured { _ in try produce(options.requestCount) }
-        sample[.delivered] = sample.perSecond(deliveredCount)
-        return counted(sample, batchCount: options.requestCount, latencies)
-    }
-
     // MARK: Fetching
 
     /// Reads the batches of one run from the beginning of all partitions, or as many as `deadline` allows.

@@ -10,7 +10,7 @@ extension Benchmark {
             ("batch", options.batchByteCount.asBytes), ("record", options.recordByteCount.asBytes),
             ("codec", options.codecName), ("partitions", "\(options.partitionCount)"),
             ("appenders", "\(options.appenderCount)"),
-            ("back end", try AppendQueues.make(options.backEnd, log: .silent).name), ("road", "direct"),
+            ("back end", try AppendQueues.make(options.backEnd, log: .silent).name),
             ("preallocate", options.preallocates ? "on" : "off"),
             ("recycle", options.recycles ? "on" : "off"),
             ("run", options.totalByteCount.asBytes), ("crc", CRC32C.routineName),

@@ -3,7 +3,7 @@ import LogStorage
 import RecordFormat
 import SystemIO
 
-/// A log made for benchmarks that look at one: filled once, closed in order, opened as often as needed.
+/// A log that is filled once, and recovered as often as needed.
 final class PreparedLog {
     let options: StorageOptions
     let directory: WorkDirectory
@@ -27,23 +27,12 @@ final class PreparedLog {
 
     /// Appends batches until there are `byteCount` bytes.
     func fill(byteCount limit: Int) throws {
-        try fill(batchesPerSegment: nil) { _, byteCount in byteCount >= UInt64(limit) }
-    }
-
-    /// Appends `segments` times so many batches, each time to a segment of their own.
-    func fill(segments: Int, batchesPerSegment: Int) throws {
-        try fill(batchesPerSegment: batchesPerSegment) { batches, _ in batches == segments * batchesPerSegment
-        }
-    }
-
-    private func fill(batchesPerSegment: Int?, until isFull: (Int, UInt64) -> Bool) throws {
-        let log = try open(isClean: false)
+        let log = try open()
         let traffic = try ProducerTraffic(
             options, count: 16, now: Timestamp(lane.timeSource.wallClockMilliseconds()))
         let line = AppendLine(log, batches: traffic.batches, appenderCount: 1, isDurable: false)
         var batches = 0
-        while !isFull(batches, line.byteCount) {
-            if let batchesPerSegment, batches > 0, batches % batchesPerSegment == 0 { try log.roll() }
+        while line.byteCount < UInt64(limit) {
             var left: UInt64 = 1
             try line.appendAll(&left)
             lane.turn(.requestsHandled)
@@ -56,11 +45,12 @@ final class PreparedLog {
         _ = try log.close()
     }
 
-    func open(isClean: Bool) throws -> PartitionLog {
+    /// Opens the log as after a crash that left no recovery point.
+    func open() throws -> PartitionLog {
         try PartitionLog.open(
             LogOpening(
                 partition: partition, path: path, configuration: options.logConfiguration,
-                recoveryPoint: isClean ? endOffset : nil, wasShutDownCleanly: isClean),
+                recoveryPoint: nil, wasShutDownCleanly: false),
             in: logDirectory, lane: lane)
     }
 

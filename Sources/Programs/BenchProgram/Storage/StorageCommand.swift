@@ -6,7 +6,7 @@ import SystemIO
 /// What `dmq-bench storage` understands.
 enum StorageCommand {
     enum Action: String, CommandAction {
-        case append, read, recover, lookup, open, endure, check, library
+        case append, recover, endure, check, library
         case libraryEndure = "library-endure"
         case all
     }
@@ -15,12 +15,8 @@ enum StorageCommand {
         name: "storage", summary: "Measures the storage engine.", options: options,
         subcommands: [
             CommandDescription(name: "append", summary: "Appends batches to logs."),
-            CommandDescription(name: "read", summary: "Sends a log to a socket with sendfile."),
             CommandDescription(
                 name: "recover", summary: "Recovers a log after a crash, reading and checking all of it."),
-            CommandDescription(name: "lookup", summary: "Searches a memory-mapped offset index."),
-            CommandDescription(
-                name: "open", summary: "Opens a log of many segments after a clean shutdown."),
             CommandDescription(
                 name: "endure",
                 summary: "Crash test: appends numbered records and prints how many are synced."),
@@ -45,7 +41,7 @@ enum StorageCommand {
         case .endure: try EndureCommand(options).endure()
         case .check: return try EndureCommand(options).check() ? 0 : 1
         case .libraryEndure: try LibraryEndurance.run(options)
-        case .append, .read, .recover, .lookup, .open, .library, .all:
+        case .append, .recover, .library, .all:
             try Suite.run(StorageSuite(options).benchmarks(action), options.suite)
         }
         return 0
@@ -74,9 +70,6 @@ enum StorageCommand {
                 "back-end", .choice(AppendQueueChoice.allCases.map(\.rawValue)), default: "auto",
                 summary: "kernel interface of the append queue"),
             CommandOption(
-                "road", .choice(["direct", "queued"]), default: "direct",
-                summary: "no effect; accepted for scripts of earlier releases"),
-            CommandOption(
                 "preallocate", onOff, default: "on",
                 summary: "preallocate disk blocks, in dmq and in the baseline"),
             CommandOption(
@@ -84,12 +77,5 @@ enum StorageCommand {
                 summary: "reuse the cached files of deleted segments, in dmq and in the baseline"),
             CommandOption("total-bytes", .byteCount, default: "1GiB", summary: "bytes per run"),
             CommandOption("segment-bytes", .byteCount, default: "1GiB", summary: "size of a segment"),
-            CommandOption(
-                "slice-bytes", .byteCount, default: "1MiB", summary: "maximum size of one read"),
-            CommandOption(
-                "segments", .integer(1...100_000), default: "1000", summary: "open: segments in the log"),
-            CommandOption(
-                "lookups", .integer(1...1_000_000_000), default: "2000000",
-                summary: "lookup: searches per run"),
         ] + SuiteOptions.commandOptions
 }

@@ -18,9 +18,6 @@ struct StorageOptions: Equatable {
     /// Bytes of one run.
     var totalByteCount = 1 << 30
     var segmentByteCount = 1 << 30
-    var sliceByteCount = 1 << 20
-    var segmentCount = 1000
-    var lookupCount = 2_000_000
     var suite = SuiteOptions()
 
     init() {}
@@ -34,10 +31,7 @@ struct StorageOptions: Equatable {
         reader.byteCount("record-bytes", &recordByteCount)
         reader.byteCount("total-bytes", &totalByteCount)
         reader.byteCount("segment-bytes", &segmentByteCount)
-        reader.byteCount("slice-bytes", &sliceByteCount)
         reader.integer("partitions", &partitionCount)
-        reader.integer("segments", &segmentCount)
-        reader.integer("lookups", &lookupCount)
         codec = CompressionCodec.allCases.first { "\($0)" == command.text("codec") } ?? .none
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         appenderCount = command.integerIfGiven("appenders") ?? (durability == .synced ? 64 : 1)
@@ -50,8 +44,6 @@ struct StorageOptions: Equatable {
     private mutating func becomeSmall() {
         totalByteCount = 4 << 20
         segmentByteCount = 1 << 20
-        segmentCount = 20
-        lookupCount = 10_000
     }
 
     var codecName: String { "\(codec)" }
@@ -71,7 +63,6 @@ struct StorageOptions: Equatable {
         if segmentByteCount < 1 << 20 || segmentByteCount > 1 << 30 {
             return "--segment-bytes must be from 1MiB to 1GiB"
         }
-        if sliceByteCount < 1 { return "--slice-bytes must be at least 1" }
         return nil
     }
 

@@ -15,10 +15,7 @@ struct StorageSuite {
     func benchmarks(_ action: StorageCommand.Action) throws -> [Benchmark] {
         switch action {
         case .append: [try .append(options)]
-        case .read: [.read(options)]
         case .recover: [.recover(options)]
-        case .lookup: [.lookup(options)]
-        case .open: [.open(options)]
         case .library: [try .library(options)]
         case .all: try all()
         // These compare nothing, and their command runs them itself.
@@ -38,10 +35,7 @@ struct StorageSuite {
             try .append(appending(.pageCache, recycles: true)).expecting(pageCache),
             try .append(appending(.synced, recycles: false)).expecting(synced),
             try .append(appending(.synced, recycles: true)).expecting(synced),
-            .read(options).expecting([asFast, growth]),
             .recover(options),
-            .lookup(options).expecting([Target(.timePerOperation, .atMost(1000)), growth]),
-            .open(options).expecting([Target(.elapsed, .atMost(100))]),
         ]
     }
 

@@ -4,7 +4,7 @@ import RecordFormat
 
 /// Members of one group whose broker divides the partitions (KIP-848), as many as there are of them. Each has
 /// a connection of its own.
-final class ConsumerCrowd: Crowd {
+final class ConsumerCrowd {
     private struct Member {
         let id: String
         var epoch: Int32 = 0
@@ -17,7 +17,6 @@ final class ConsumerCrowd: Crowd {
 
     private let connections: CrowdConnections
     private var members: [Member]
-    private var nextOffset: Int64 = 0
 
     static let group = "group-0"
     /// A group that has not come to rest by then never will.
@@ -26,7 +25,7 @@ final class ConsumerCrowd: Crowd {
     init(port: Int32, memberCount: Int) throws {
         connections = try CrowdConnections(port: port, count: memberCount)
         members = (0..<memberCount).map { Member(id: "member-\($0)") }
-        try connections.awaitCoordinators(of: [Self.group])
+        try connections.awaitCoordinator(of: Self.group)
     }
 
     var memberIDs: [String] { members.map(\.id) }
@@ -46,14 +45,14 @@ final class ConsumerCrowd: Crowd {
         throw BenchmarkError.wrongResult("the group has not come to rest in \(Self.roundLimit) rounds")
     }
 
-    func heartbeat() throws {
+    private func heartbeat() throws {
         typealias Owned = ConsumerGroupHeartbeatRequest.TopicPartitions
         try connections.askAll(&members, version: 1) { member in
             let isJoining = member.epoch == 0
             return ConsumerGroupHeartbeatRequest(
                 groupID: Self.group, memberID: member.id, memberEpoch: member.epoch,
                 rebalanceTimeoutMilliseconds: isJoining ? 300_000 : -1,
-                subscribedTopicNames: isJoining ? [GroupCrowd.topic] : nil,
+                subscribedTopicNames: isJoining ? [TestedCluster.topic] : nil,
                 topicPartitions: member.hasUnreportedChange
                     ? member.partitions.map { Owned(topicID: $0.topicID, partitions: $0.partitions) } : nil)
         } _: { member, response in
@@ -65,19 +64,18 @@ final class ConsumerCrowd: Crowd {
         }
     }
 
+    /// Each member commits its partition.
     func commit() throws {
-        nextOffset += 1
-        let offset = nextOffset
         try connections.askAll(&members, version: 9) { member in
             OffsetCommitRequest(
                 groupID: Self.group, generationIDOrMemberEpoch: member.epoch, memberID: member.id,
                 topics: [
                     .init(
-                        name: GroupCrowd.topic,
+                        name: TestedCluster.topic,
                         partitions: [
                             .init(
                                 partitionIndex: member.partitions.first?.partitions.first ?? 0,
-                                committedOffset: Offset(offset))
+                                committedOffset: Offset(1))
                         ])
                 ])
         } _: { _, response in
