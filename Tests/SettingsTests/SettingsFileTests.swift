@@ -119,6 +119,14 @@ struct SettingsFileTests {
         #expect(try startingValues("broker.id=-1")[BrokerSettings.nodeID] == 1)
     }
 
+    @Test("a setting that a release has dropped is only a warning, also on a command line")
+    func droppedSetting() throws {
+        let key = "dmq.huge.pages.enable"
+        let (_, warnings) = try SettingValues.starting(
+            file: Array("\(key)=true".utf8), commandLine: [(key: key, value: "true")])
+        #expect(warnings.map(\.name) == [key, key] && !warnings.contains { $0.isMistake })
+    }
+
     @Test(
         "what would open the broker to clients that the file shuts out stays an error",
         arguments: [

@@ -204,13 +204,14 @@ enum ServerCommand {
     }
 
     private static let checkNanoseconds: UInt64 = 50_000_000
+    private static let memoryReleaseNanoseconds: UInt64 = 60_000_000_000
 
     /// - Returns: the signal.
     private static func waitForStop(_ node: BrokerNode, _ signals: StopSignalReader) -> String {
-        var upkeep = MemoryUpkeep(node)
         while true {
-            upkeep.run()
-            if let signal = signals.wait(nanoseconds: MemoryUpkeep.intervalNanoseconds) { return signal }
+            // The first call returns the lists of all partitions that recovery has freed.
+            node.releaseIdleMemory()
+            if let signal = signals.wait(nanoseconds: memoryReleaseNanoseconds) { return signal }
         }
     }
 

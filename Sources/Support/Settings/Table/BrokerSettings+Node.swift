@@ -39,10 +39,6 @@ extension BrokerSettings {
         "dmq.io.back.end", default: .automatic,
         meaning: "the kernel interface for disk writes and syncs; `auto` uses io_uring, or epoll if"
             + " io_uring is unavailable; connections always use epoll")
-    public static let usesHugePages = BrokerSetting<Bool>(
-        "dmq.huge.pages.enable", default: false,
-        meaning: "whether a busy node moves its heap to huge pages; with thousands of partitions this saves"
-            + " a tenth of the CPU time, but each move can delay requests by milliseconds")
     static let leastMemoryBytes: Int64 = 128 << 20
     public static let memoryBytes = BrokerSetting<Int64>(
         "dmq.memory.bytes", default: -1, .atLeast(leastMemoryBytes, or: -1), .bytes,
@@ -67,8 +63,7 @@ extension BrokerSettings {
             processRoles.descriptor, nodeID.descriptor, brokerID.descriptor, rack.descriptor,
             logDirectories.descriptor, logDirectory.descriptor, metadataLogDirectory.descriptor,
             journalDirectory.descriptor, lostJournals.descriptor,
-            lanes.descriptor, backEnd.descriptor, usesHugePages.descriptor, memoryBytes.descriptor,
-            requestMemoryBytes.descriptor,
+            lanes.descriptor, backEnd.descriptor, memoryBytes.descriptor, requestMemoryBytes.descriptor,
             logFormat.descriptor, logLevel.descriptor,
         ])
 }

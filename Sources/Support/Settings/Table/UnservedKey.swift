@@ -1,4 +1,4 @@
-/// A Kafka key that has no effect in dmq, with the reason and, if there is one, the replacement.
+/// A key of Kafka or of an earlier release that has no effect, with the reason and any replacement.
 public struct UnservedKey: Sendable {
     /// Whether setting the key is a warning or an error. In a file, only keys that restrict access are
     /// errors, so that a file written for Kafka starts a broker. Kafka also ignores unknown keys.
@@ -232,6 +232,7 @@ public struct UnservedKey: Sendable {
             "Kafka has ignored it since 3.0; set advertised.listeners=PLAINTEXT://HOST:PORT"),
         UnservedKey("quota.producer.default", .refused, "set the quota of all clients instead"),
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
+        UnservedKey("dmq.huge.pages.enable", .ignored, "the kernel's settings decide about huge pages"),
     ]
 
     private static let paced = "the size of a group decides how often its assignment is computed"

@@ -3,18 +3,9 @@ internal import Glibc
 /// What the process holds of the machine at the moment.
 public enum ProcessResources {
     /// Memory of the process that is resident, in bytes (/proc/self/statm).
-    public static var residentByteCount: Int { memory.resident }
-
-    /// The part of that which no file backs.
-    static var anonymousByteCount: Int {
-        let (resident, ofFiles) = memory
-        return resident - ofFiles
-    }
-
-    private static var memory: (resident: Int, ofFiles: Int) {
+    public static var residentByteCount: Int {
         let fields = KernelText.content(of: "/proc/self/statm").split(separator: " ")
-        let counts = fields.map { (Int($0) ?? 0) * PageResidency.pageByteCount }
-        return counts.count > 2 ? (counts[1], counts[2]) : (0, 0)
+        return fields.count > 1 ? (Int(fields[1]) ?? 0) * PageResidency.pageByteCount : 0
     }
 
     /// File descriptors that are open (/proc/self/fd).
