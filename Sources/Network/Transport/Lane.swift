@@ -253,7 +253,7 @@ public final class Lane: @unchecked Sendable {
     /// because small responses share a buffer.
     public func outboundRoom(byteCount: Int) -> BufferSlice { arena.allocateSlice(byteCount) }
 
-    /// Calls `body` after each signal of an event descriptor, which must stay open as long as the lane exists.
+    /// Calls `body` after each signal of an event descriptor, which must stay open while the lane exists.
     private func watch(_ descriptor: Int32, _ body: @escaping () -> Void) throws(IOError) {
         let watch = DescriptorWatch(body)
         _ = try network.watch(descriptor, watch)

@@ -1,4 +1,4 @@
-/// Names a connection, a listener or a descriptor under watch within one `ReadinessNetwork`. Never used again.
+/// Names a connection, a listener or a watched descriptor within one `ReadinessNetwork`. Never used again.
 public struct ChannelID: Hashable, Sendable {
     let index: UInt32
     let generation: UInt32
