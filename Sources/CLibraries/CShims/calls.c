@@ -10,7 +10,7 @@ int dmq_epoll_wait_briefly(int descriptor, void *events, int capacity, int nanos
     enum { epoll_pwait2_number = 441 };
     // Seconds and nanoseconds, as in the kernel's timespec.
     const int64_t limit[2] = {0, nanoseconds};
-    return (int)syscall(epoll_pwait2_number, descriptor, events, capacity, limit, NULL, 0);
+    return (int)syscall(epoll_pwait2_number, descriptor, events, capacity, limit, NULL, (size_t)0);
 }
 
 #define CALL(name, descriptor, path) \
