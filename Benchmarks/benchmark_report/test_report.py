@@ -12,7 +12,7 @@ from unittest import mock
 from xml.etree import ElementTree
 
 from benchmark_report.chart import stand_alone_chart, typical_run
-from benchmark_report.command import parse_options, write_report
+from benchmark_report.command import write_report
 from benchmark_report.measurements import Comparison, Measurements
 from benchmark_report.pages import PAGE, README, fill_blocks, read_blocks, with_machine, with_table
 from benchmark_report.parts import BESIDE_KAFKA, FULL, PARTS
