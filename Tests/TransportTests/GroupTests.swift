@@ -19,7 +19,7 @@ struct GroupTests {
             address: SocketAddress = SocketAddress(.ipv4Loopback, port: 0),
             makeHandler: @escaping @Sendable (Lane) -> any FrameHandler = { _ in EchoHandler() }
         ) throws {
-            var settings = LaneSettings(laneCount: lanes)
+            let settings = LaneSettings(laneCount: lanes)
             group = try LaneGroup(settings, timeSource: SystemClock(), log: sink.logger())
             listener = try Listener(
                 ListenerConfiguration(name: "TEST", address: address), lanes: group,
@@ -111,7 +111,7 @@ struct GroupTests {
 
     @Test("A port that is taken is an error that names it")
     func addressInUse() throws {
-        let server = try RunningServer(.epoll, lanes: 1)
+        let server = try RunningServer(lanes: 1)
         let error = #expect(throws: IOError.self) {
             _ = try Listener(
                 ListenerConfiguration(name: "SECOND", address: server.listener.address), lanes: server.group,

@@ -39,7 +39,7 @@ struct HostileTests {
 
     @Test("Lines that a peer causes in the log are limited")
     func logFlood() throws {
-        let server = try HandTurnedServer(.epoll)
+        let server = try HandTurnedServer()
         for _ in 0..<120 {
             let client = try server.connect()
             try client.send([0xFF, 0xFF, 0xFF, 0xFE], server)

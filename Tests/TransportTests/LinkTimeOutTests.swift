@@ -14,7 +14,7 @@ final class LinkTimeOutTests {
     private let resolver = NameResolver()
 
     init() throws {
-        server = try HandTurnedServer(.epoll, requestMemory: 8 << 20)
+        server = try HandTurnedServer(requestMemory: 8 << 20)
         let listener = try Socket.listen()
         var configuration = LinkConfiguration(clientID: "test")
         configuration.connectMilliseconds = 1_000

@@ -63,7 +63,7 @@ struct MovingTests {
 
     @Test("a connection with other requests under way stays")
     func stays() throws {
-        let server = try HandTurnedServer(.epoll, laneCount: 2)
+        let server = try HandTurnedServer(laneCount: 2)
         server.answerOnNamedLanes()
         let client = try server.connect()
         // The first has an unread request behind it, the second an unsent response before it.

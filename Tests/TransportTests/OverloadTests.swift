@@ -95,7 +95,7 @@ struct OverloadTests {
 
     @Test("A connection that is paused while it waits for memory takes none, and goes on later")
     func pausedWhileWaiting() throws {
-        let server = try makeServer(.epoll)
+        let server = try makeServer()
         var slow = try stall(3, 1_000_000, server)
         try #require(server.lane.connections.all.first { $0.isStarving }).pauseReading(milliseconds: 1000)
         slow.removeFirst(2)
@@ -107,7 +107,7 @@ struct OverloadTests {
 
     @Test("A silent client keeps the buffer of its frame only until others wait for it")
     func silentUploads() throws {
-        let server = try makeServer(.epoll)
+        let server = try makeServer()
         let silent = try stall(2, 1_000_000, server)
         server.advance(milliseconds: 10_000)
         #expect(server.lane.connections.count == silent.count)
@@ -123,7 +123,7 @@ struct OverloadTests {
     @Test(
         "The receive buffer of a fast producer grows only within the budget", arguments: [128 << 10, 1 << 30])
     func receiveBuffers(budget: Int) throws {
-        let server = try makeServer(.epoll, socketMemory: budget)
+        let server = try makeServer(socketMemory: budget)
         let client = try server.connect()
         for _ in 0..<40 { try ask(client, 1000, server) }
         let socket = try #require(server.lane.connections.all[0].socket)
@@ -134,7 +134,7 @@ struct OverloadTests {
 
     @Test("The kernel takes less for a client that does not read, the more clients there are")
     func socketMemory() throws {
-        let server = try makeServer(.epoll, socketMemory: 4 << 20)
+        let server = try makeServer(socketMemory: 4 << 20)
         let response = BufferSlice(IOBuffer(byteCount: 32 << 20))
         server.handler.arrived = { $1.complete(OutboundPayload(response)) }
         func takenByteCount(for client: TestClient) throws -> Int {

@@ -181,7 +181,7 @@ struct TLSTests {
     @Test("certificates that are not valid are refused by the client, with the reason on both sides")
     func servers() throws {
         let (keys, foreign) = (try keys.get(), try TestKeys.foreign.get())
-        let server = try HandTurnedServer(.epoll, tls: try keys.server())
+        let server = try HandTurnedServer(tls: try keys.server())
         #expect(try outcome(server, try keys.security()) == nil)
         func reason(_ security: ConnectionSecurity) throws -> String {
             guard case .tlsFailed(let failure) = try outcome(server, security) else { return "" }
@@ -209,7 +209,7 @@ struct TLSTests {
         let handler = ScriptedHandler()
         handler.opened = { subjects.append($0.peerSubject?.name) }
         let server = try HandTurnedServer(
-            .epoll, tls: try keys.server(.required, versions: version...version), handler)
+            tls: try keys.server(.required, versions: version...version), handler)
         #expect(try outcome(server, try keys.security(keys.client)) == nil)
         #expect(subjects == ["CN=alice"])
         #expect(try outcome(server, try keys.security()) != nil)
@@ -227,10 +227,10 @@ struct TLSTests {
     @Test("plain text at a listener with TLS and the reverse get a line in the log that says so")
     func mixed() throws {
         let keys = try keys.get()
-        let secure = try HandTurnedServer(.epoll, tls: try keys.server())
+        let secure = try HandTurnedServer(tls: try keys.server())
         #expect(try outcome(secure, nil) != nil)
         #expect(secure.sink.lines(containing: "TLS is required here", "security.protocol=SSL").count == 1)
-        let plain = try HandTurnedServer(.epoll)
+        let plain = try HandTurnedServer()
         #expect(try outcome(plain, try keys.security()) != nil)
         #expect(plain.sink.lines(containing: "TLS is not configured here").count == 1)
     }
@@ -253,7 +253,7 @@ struct TLSTests {
     func replacement() throws {
         let (keys, foreign) = (try keys.get(), try TestKeys.foreign.get())
         let current = try keys.server()
-        let server = try HandTurnedServer(.epoll, tls: current)
+        let server = try HandTurnedServer(tls: current)
         let delegate = Delegate()
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, security: try keys.security(), delegate: delegate)

@@ -14,7 +14,7 @@ struct TicketTests {
                 ticket.complete(OutboundPayload(frame))
                 ticket.complete(OutboundPayload(frame))
             }
-            let server = try HandTurnedServer(.epoll, handler)
+            let server = try HandTurnedServer(handler)
             let client = try server.connect()
             try client.send(TestClient.frame([1]), server)
             try server.turn {
