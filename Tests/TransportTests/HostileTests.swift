@@ -6,13 +6,11 @@ import Testing
 
 @Suite("Hostile peers")
 struct HostileTests {
-    @Test(
-        "Random bytes, lying lengths and broken streams are survived in bounded memory, others are served",
-        arguments: NetworkChoice.backEnds)
-    func randomStreams(_ backend: NetworkChoice) throws {
+    @Test("Random bytes, lying lengths and broken streams are survived in bounded memory, others are served")
+    func randomStreams() throws {
         var settings = TransportSettings()
         settings.maximumFrameByteCount = 1 << 20
-        let server = try HandTurnedServer(backend, settings: settings, requestMemory: 16 << 20)
+        let server = try HandTurnedServer(settings: settings, requestMemory: 16 << 20)
         let honest = try server.connect()
         var random = SeededGenerator(seed: 99)
         for round in 0..<300 {
@@ -41,7 +39,7 @@ struct HostileTests {
 
     @Test("Lines that a peer causes in the log are limited")
     func logFlood() throws {
-        let server = try HandTurnedServer(.epoll)
+        let server = try HandTurnedServer()
         for _ in 0..<120 {
             let client = try server.connect()
             try client.send([0xFF, 0xFF, 0xFF, 0xFE], server)

@@ -75,11 +75,10 @@ struct TLSTests {
     }
 
     @Test(
-        "frames of all sizes go both ways, with each version", arguments: NetworkChoice.backEnds,
-        TLSVersion.allCases)
-    func echo(_ backend: NetworkChoice, version: TLSVersion) throws {
+        "frames of all sizes go both ways, with each version", arguments: TLSVersion.allCases)
+    func echo(version: TLSVersion) throws {
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, tls: try keys.server(versions: version...version))
+        let server = try HandTurnedServer(tls: try keys.server(versions: version...version))
         let delegate = Delegate()
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, security: try keys.security(), delegate: delegate)
@@ -99,10 +98,10 @@ struct TLSTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
-    @Test("a request does not wait for the handshakes of a crowd", arguments: NetworkChoice.backEnds)
-    func crowd(_ backend: NetworkChoice) throws {
+    @Test("a request does not wait for the handshakes of a crowd")
+    func crowd() throws {
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, tls: try keys.server())
+        let server = try HandTurnedServer(tls: try keys.server())
         let security = try keys.security()
         func connect(_ delegate: Delegate) throws -> RPCChannel {
             let channel = try RPCChannel(
@@ -123,10 +122,10 @@ struct TLSTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
-    @Test("a connection takes its TLS session along to another lane", arguments: NetworkChoice.backEnds)
-    func moves(_ backend: NetworkChoice) throws {
+    @Test("a connection takes its TLS session along to another lane")
+    func moves() throws {
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, tls: try keys.server(), laneCount: 2)
+        let server = try HandTurnedServer(tls: try keys.server(), laneCount: 2)
         server.answerOnNamedLanes()
         let delegate = Delegate()
         let channel = try RPCChannel(
@@ -140,10 +139,8 @@ struct TLSTests {
         try server.turn { server.lanes.allSatisfy { $0.connections.count == 0 } }
     }
 
-    @Test(
-        "parts of files and bytes arrive in their order while the receiver is slow",
-        arguments: NetworkChoice.backEnds)
-    func files(_ backend: NetworkChoice) throws {
+    @Test("parts of files and bytes arrive in their order while the receiver is slow")
+    func files() throws {
         let directory = try TemporaryDirectory()
         let content = (0..<500_000).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }
         let file = try PosixFileSystem().open(directory.file("a"), .createNew)
@@ -171,7 +168,7 @@ struct TLSTests {
         var settings = TransportSettings()
         settings.socket = SocketOptions(sendBufferByteCount: 32768, receiveBufferByteCount: 32768)
         let keys = try keys.get()
-        let server = try HandTurnedServer(backend, settings: settings, tls: try keys.server(), handler)
+        let server = try HandTurnedServer(settings: settings, tls: try keys.server(), handler)
         let delegate = Delegate()
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, settings: settings,
@@ -184,7 +181,7 @@ struct TLSTests {
     @Test("certificates that are not valid are refused by the client, with the reason on both sides")
     func servers() throws {
         let (keys, foreign) = (try keys.get(), try TestKeys.foreign.get())
-        let server = try HandTurnedServer(.epoll, tls: try keys.server())
+        let server = try HandTurnedServer(tls: try keys.server())
         #expect(try outcome(server, try keys.security()) == nil)
         func reason(_ security: ConnectionSecurity) throws -> String {
             guard case .tlsFailed(let failure) = try outcome(server, security) else { return "" }
@@ -212,7 +209,7 @@ struct TLSTests {
         let handler = ScriptedHandler()
         handler.opened = { subjects.append($0.peerSubject?.name) }
         let server = try HandTurnedServer(
-            .epoll, tls: try keys.server(.required, versions: version...version), handler)
+            tls: try keys.server(.required, versions: version...version), handler)
         #expect(try outcome(server, try keys.security(keys.client)) == nil)
         #expect(subjects == ["CN=alice"])
         #expect(try outcome(server, try keys.security()) != nil)
@@ -230,17 +227,17 @@ struct TLSTests {
     @Test("plain text at a listener with TLS and the reverse get a line in the log that says so")
     func mixed() throws {
         let keys = try keys.get()
-        let secure = try HandTurnedServer(.epoll, tls: try keys.server())
+        let secure = try HandTurnedServer(tls: try keys.server())
         #expect(try outcome(secure, nil) != nil)
         #expect(secure.sink.lines(containing: "TLS is required here", "security.protocol=SSL").count == 1)
-        let plain = try HandTurnedServer(.epoll)
+        let plain = try HandTurnedServer()
         #expect(try outcome(plain, try keys.security()) != nil)
         #expect(plain.sink.lines(containing: "TLS is not configured here").count == 1)
     }
 
-    @Test("a handshake that is not finished in time ends", arguments: NetworkChoice.backEnds)
-    func slow(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend, tls: try keys.get().server())
+    @Test("a handshake that is not finished in time ends")
+    func slow() throws {
+        let server = try HandTurnedServer(tls: try keys.get().server())
         let client = try server.connect()
         // The beginning of a record whose rest does not come.
         try client.send([0x16, 0x03, 0x01, 0x02, 0x00, 0x01], server)
@@ -256,7 +253,7 @@ struct TLSTests {
     func replacement() throws {
         let (keys, foreign) = (try keys.get(), try TestKeys.foreign.get())
         let current = try keys.server()
-        let server = try HandTurnedServer(.epoll, tls: current)
+        let server = try HandTurnedServer(tls: current)
         let delegate = Delegate()
         let channel = try RPCChannel(
             to: server.listener.address, on: server.lane, security: try keys.security(), delegate: delegate)
