@@ -342,9 +342,6 @@ public final class ReplicaManager {
         for leader in leaders where !leader.followers.isEmpty { leader.brokersChanged() }
     }
 
-    /// For a node that lives until the process exits; see `Permanent`.
-    public func makePermanent() { Permanent.make(self, context) }
-
     // MARK: Requests
 
     /// Each request compares the key of its partition in `replicas`, which counts a reference to the name.

@@ -36,14 +36,6 @@ public final class LaneGroup: @unchecked Sendable {
 
     deinit { invariant(threads.isEmpty, "a group of lanes was let go of without being stopped") }
 
-    /// For a group that lives until the process exits; see `Permanent`. Call it before the lanes are used.
-    public func makePermanent() {
-        Permanent.make(requestMemory.pool, requestMemory.readAhead, responseMemory, log.threshold)
-        for lane in lanes {
-            Permanent.make(lane, lane.timeSource, lane.network, lane.door, lane.inbox)
-        }
-    }
-
     /// Frees the buffers that were not needed since the last call. Any thread may call it.
     public func releaseIdleBuffers() {
         requestMemory.pool.releaseIdle()

@@ -54,16 +54,14 @@ public final class BrokerNode: @unchecked Sendable {
     ///   - http: takes over connections that speak HTTP; without it they are answered with 404.
     ///   - gaveUp: called once when the node cannot continue without a log directory that has failed: the
     ///     node is to be stopped then, by another thread.
-    ///   - isPermanent: the node's memory and descriptors stay until the process exits, also after `stop`.
-    ///     That saves counting references to its parts.
     public convenience init(
         _ configuration: BrokerConfiguration, fileSystem: any FileSystem, timeSource: any TimeSource,
         logger: Logger, appendQueue: (() throws(IOError) -> any AppendQueue)? = nil,
-        http: (any HTTPHandler)? = nil, isPermanent: Bool = false, gaveUp: @escaping @Sendable () -> Void = {}
+        http: (any HTTPHandler)? = nil, gaveUp: @escaping @Sendable () -> Void = {}
     ) throws(BrokerStartError) {
         try self.init(
             configuration, services: NodeAssembly.services, fileSystem: fileSystem, timeSource: timeSource,
-            logger: logger, appendQueue: appendQueue, http: http, isPermanent: isPermanent, gaveUp: gaveUp)
+            logger: logger, appendQueue: appendQueue, http: http, gaveUp: gaveUp)
     }
 
     /// The same with other services than the usual ones.
@@ -71,7 +69,7 @@ public final class BrokerNode: @unchecked Sendable {
         _ configuration: BrokerConfiguration, services: [any LaneService.Type], fileSystem: any FileSystem,
         timeSource: any TimeSource, logger: Logger,
         appendQueue: (() throws(IOError) -> any AppendQueue)? = nil, http: (any HTTPHandler)? = nil,
-        isPermanent: Bool = false, gaveUp: @escaping @Sendable () -> Void = {}
+        gaveUp: @escaping @Sendable () -> Void = {}
     ) throws(BrokerStartError) {
         self.configuration = configuration
         self.logger = logger
@@ -85,7 +83,6 @@ public final class BrokerNode: @unchecked Sendable {
         } catch {
             throw .system(error)
         }
-        if isPermanent { group.makePermanent() }
         let (workers, monitorPause) = (BlockingWork(name: "dmq-disk"), Pause())
         let queues = NodeAppendQueues(
             configuration.appendQueue, laneCount: group.lanes.count, paths: configuration.allDirectoryPaths)
@@ -100,7 +97,7 @@ public final class BrokerNode: @unchecked Sendable {
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
             }, journals: Journals(tailByteCount: configuration.memory.tailByteCount),
-            resources: resources.compactMap { $0 }, isPermanent: isPermanent)
+            resources: resources.compactMap { $0 })
         self.workers = workers
         self.monitorPause = monitorPause
         resolver = platform.resolver

@@ -95,8 +95,6 @@ final class NodeAssembly: @unchecked Sendable {
         var coldReader: ColdReader?
         /// See `LaneService.openResource`.
         var resources: [any Sendable] = []
-        /// Whether the node lives until the process exits; see `Permanent`.
-        var isPermanent = false
     }
 
     let configuration: BrokerConfiguration
@@ -149,7 +147,6 @@ final class NodeAssembly: @unchecked Sendable {
             throw .system(error)
         }
         lanes.host(services, beside: APITable.core)
-        if platform.isPermanent { lanes.makePermanent() }
         lanes.watches.add([
             DirectoryWatch(lanes.first, threads: platform.diskThreads),
             JournalVolumeWatch(lanes.first, threads: platform.diskThreads),
@@ -176,7 +173,6 @@ final class NodeAssembly: @unchecked Sendable {
                 journals: platform.journals,
                 syncDelayMilliseconds: configuration.settings[BrokerSettings.syncDelayMilliseconds],
                 trustNanoseconds: coldReader.trustNanoseconds, seed: SystemRandom.seed())
-            if platform.isPermanent { logLane.makePermanent(with: store) }
             let logs = LogManager(store: store, lane: logLane)
             let replicas = ReplicaManager(
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)

@@ -37,8 +37,6 @@ package final class FetchService: LaneService {
         batches = RequestMemory.spares(forLanesOf: broker)
     }
 
-    package func makePermanent() { Permanent.make(responder, sessions, remembered, coldFetches) }
-
     /// Empties `fetchedKeys`. It keeps its memory unless that is large.
     func forgetFetchedKeys() { fetchedKeys.removeAll(keepingCapacity: fetchedKeys.count <= 1024) }
 

@@ -159,18 +159,8 @@ package final class BrokerLane: @unchecked Sendable {
         core.lane.turnEnded = { [unowned self] in endTurn() }
         try core.lane.attach(logLane.queue) { [unowned self] in takeCompletions() }
         let poll = { @Sendable [unowned self] in storage.takeCompletions() }
-        logLane.wake = { [lane = WeakUnlessPermanent(core.lane)] in _ = lane.object?.submit(poll) }
+        logLane.wake = { [weak lane = core.lane] in _ = lane?.submit(poll) }
         core.lane.ended = { [unowned self] in close() }
-    }
-
-    func makePermanent() {
-        Permanent.make(self, controller, memory, memory.names, encoder, quotas, handover, storage)
-        Permanent.make(messenger, messenger.streams, core, core.metrics, core.racks, core.coldReads)
-        core.replicas.makePermanent()
-        for service in services {
-            Permanent.make(service)
-            service.makePermanent()
-        }
     }
 
     private func endTurn() {

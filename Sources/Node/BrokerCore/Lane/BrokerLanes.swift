@@ -43,12 +43,6 @@ package final class BrokerLanes: @unchecked Sendable {
             unlisted: others.filter { !$0.traits.contains(.alwaysListed) })
     }
 
-    /// Ends the reference counting of what each request uses; see `Permanent`. Before the lanes run.
-    package func makePermanent() {
-        Permanent.make(self, topicNumbers, rackNumbers)
-        for lane in all { lane.makePermanent() }
-    }
-
     /// The lane of the controller and of everything else that a node has once.
     package var first: BrokerLane { all[0] }
 

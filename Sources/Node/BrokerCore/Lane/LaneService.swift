@@ -72,9 +72,6 @@ package protocol LaneService: AnyObject {
     /// The lane's replicas are closed: drops everything that holds the lane.
     func close()
 
-    /// The node lives until the process exits. Makes the parts that each request uses `Permanent`.
-    func makePermanent()
-
     /// Threads that the service has started for the whole node. Read from the first lane's instance.
     var threads: (any ServiceThreads)? { get }
 }
@@ -97,7 +94,6 @@ extension LaneService {
     package var findings: [Finding] { [] }
     package func end() {}
     package func close() {}
-    package func makePermanent() {}
     package var threads: (any ServiceThreads)? { nil }
 }
 

@@ -32,8 +32,6 @@ package final class ProduceService: LaneService {
         }
     }
 
-    package func makePermanent() { Permanent.make(verifier, awaitingRoom, refused, refusedByID, relayed) }
-
     package func holdsRecords(of partition: TopicPartition) -> Bool {
         verifier.isPending(partition) || awaitingRoom.contains(partition)
     }

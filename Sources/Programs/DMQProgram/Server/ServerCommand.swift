@@ -150,7 +150,7 @@ enum ServerCommand {
         do {
             node = try BrokerNode(
                 configuration, fileSystem: PosixFileSystem(disturbed: faults), timeSource: clock,
-                logger: logger, http: http, isPermanent: true
+                logger: logger, http: http
             ) {
                 hasGivenUp.withLock { $0 = true }
                 StopSignals.raise()

@@ -110,14 +110,12 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         meter = directory.activity.makeMeter()
         frames = FrameQueue(options)
         space = JournalSpace(options)
-        if Permanent.contains(directory) { Permanent.make(self, lock, runner) }
-        let journal = WeakUnlessPermanent(self)
         guard let folder = directory.journalFolder else {
-            directory.onWatch { journal.object?.checkFile() }
+            directory.onWatch { [weak self] in self?.checkFile() }
             return
         }
-        folder.onWatch { journal.object?.checkFile() }
-        directory.onWatch { journal.object?.watchVolume(folder) }
+        folder.onWatch { [weak self] in self?.checkFile() }
+        directory.onWatch { [weak self] in self?.watchVolume(folder) }
     }
 
     /// Runs `body` under the lock, then wakes the lanes and threads that have work.

@@ -78,16 +78,6 @@ public final class LogLane {
         dirtyLogs.reserveCapacity(64)
     }
 
-    /// For a node that lives until the process exits; see `Permanent`. Call it before the first log is added.
-    public func makePermanent(with store: LogStore) {
-        Permanent.make(self, queue, timeSource, scanContext, scanContext.buffer, watchers, names)
-        for directory in store.directories.map(\.directory) {
-            Permanent.make(directory, directory.scheduler, directory.activity, directory.fileBudget)
-            Permanent.make(directory.journalScheduler)
-        }
-        if let sharedJournals { Permanent.make(sharedJournals.tailMemory) }
-    }
-
     // MARK: A turn
 
     /// Takes the completions or writes the queued appends, continues what has waited for either, and starts
@@ -299,7 +289,6 @@ public final class LogLane {
     func disk(of directory: LogDirectory) -> LaneDisk {
         if let known = disks.first(where: { $0.directory === directory }) { return known }
         let made = LaneDisk(directory: directory, timeSource: timeSource)
-        if Permanent.contains(self) { Permanent.make(made, made.files) }
         disks.append(made)
         return made
     }
@@ -310,9 +299,6 @@ public final class LogLane {
         guard let sharedJournals else { return nil }
         let made = LaneJournal(
             sharedJournals.journal(of: directory), on: self, tailMemory: sharedJournals.tailMemory)
-        if Permanent.contains(self) {
-            Permanent.make(made, made.member, made.member.copying, made.tails, made.watchers)
-        }
         journals.append(made)
         return made
     }
