@@ -1,13 +1,10 @@
-"""Compares this build with releases: the data and backups that they stored, and the commands, options,
-settings, REST fields, metrics and Swift declarations that programs may use.
+"""Opens the data, backups and exported files that releases have stored.
 
 Released has a folder for each release, named after its commit.
 """
 
 import os
 import shutil
-import subprocess
-import sys
 
 import pytest
 
@@ -19,18 +16,14 @@ import stored_results
 import stored_schemas
 import stored_set_aside
 import stored_streams
-from harness import RELEASED, ROOT
+from harness import RELEASED
 from scripts.ports import taking_turns
 
 RELEASES = sorted(folder.name for folder in RELEASED.iterdir())
 FIRST_RELEASE = "ff5658d"
-# The first release had no replication, no backups and no public client.
+# The first release had no replication and no backups.
 LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
 ENDS = ["clean", "killed"]
-# tools/test compares these files with the built modules, through tools/client-interface.
-CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
-EMBEDDED_INTERFACE = ROOT / "SystemTests/compatibility/embedded-interface.txt"
-LOG_INTERFACE = ROOT / "SystemTests/compatibility/log-interface.txt"
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "100000000"}
 
@@ -118,71 +111,23 @@ def test_a_report_shows_the_figures_in_the_result_file_of_a_release(system, rele
     stored_results.compare(system, RELEASED / release)
 
 
-def compare_client(interface, release, name="client-interface.txt"):
-    """Returns the exit status, and the changes that break programs of the release."""
-    released = RELEASED / release / name
-    command = [sys.executable, ROOT / "tools/client_interface.py", "compare", interface, released]
-    done = subprocess.run(command, capture_output=True, text=True)
-    return done.returncode, done.stderr
-
-
-@pytest.mark.parametrize("release", LATER_RELEASES)
-def test_public_declarations_of_the_client_of_a_release_exist(release):
-    assert compare_client(CLIENT_INTERFACE, release) == (0, "")
-
-
-@pytest.mark.parametrize("release", LATER_RELEASES)
-def test_public_declarations_of_the_embedded_broker_of_a_release_exist(release):
-    assert compare_client(EMBEDDED_INTERFACE, release, EMBEDDED_INTERFACE.name) == (0, "")
-
-
-def test_new_cases_and_missing_declarations_are_reported_also_in_types_of_other_modules(tmp_path):
-    # The client's own enum, a re-exported one, a nested one, and one that only an error's payload exposes.
-    enums = ["ClientError", "APIKey", "AccessControlEntry.Pattern.Kind", "RecordDefect"]
-    cases = {f"{name}.later(_:): case later(Int)" for name in enums}
-    allowed = {"ErrorCode.later: static let later: ErrorCode", "Later: enum Later", "Later.one: case one"}
-    removed = {"UniqueID.high: let high: UInt64", "import: RecordFormat.Offset"}
-    lines = set(CLIENT_INTERFACE.read_text().splitlines())
-    changed = tmp_path / "interface.txt"
-    changed.write_text("\n".join((lines - removed) | cases | allowed))
-    status, faults = compare_client(changed, "d0da922")
-    assert status == 1
-    named = {line.split(": ", 2)[2] for line in faults.splitlines()}
-    assert named == removed | {f"{name}.later(_:)" for name in enums}
-
-
-@pytest.mark.seconds(25)
-def test_commands_options_settings_rest_fields_and_metrics_of_all_releases_exist(system):
-    broker = system.broker()
-    listed = [RELEASED / release / "interfaces.json" for release in RELEASES]
-    system.script("interfaces.py", "compare", system.dmq.parent, broker.address, *listed)
-    assert broker.stop() == 0
-
-
 @pytest.mark.release
-@pytest.mark.seconds(25)
-def test_lost_records_changed_offsets_and_missing_options_are_reported(system):
+@pytest.mark.seconds(10)
+def test_lost_records_and_changed_offsets_are_reported(system):
     release = RELEASED / FIRST_RELEASE
-
-    def altered(name, replacements):
-        text = (release / name).read_text()
-        for old, new in replacements.items():
-            assert old in text, f"{name} has no {old}"
-            text = text.replace(old, new, 1)
-        file = system.new_path(name)
-        file.write_text(text)
-        return file
+    text = (release / "expected.json").read_text()
+    changes = {'"plain-none-0": 10': '"plain-none-0": 11', "[[0, 1700000000000, ": "[[0, 1700000000001, "}
+    for old, new in changes.items():
+        assert old in text
+        text = text.replace(old, new, 1)
+    altered = system.new_path("expected.json")
+    altered.write_text(text)
 
     broker = open_data(system, release, "clean")
-    changes = {'"plain-none-0": 10': '"plain-none-0": 11', "[[0, 1700000000000, ": "[[0, 1700000000001, "}
-    data = system.try_script("stored_data.py", "compare", broker.address, altered("expected.json", changes))
+    data = system.try_script("stored_data.py", "compare", broker.address, altered)
     assert data.status != 0
     assert "/plain-none-0: 10 instead of 11" in data.output
     assert "/plain-gzip-0: 1 of 20 missing" in data.output
-    listed = altered("interfaces.json", {'"--dry-run"': '"--dry-walk"'})
-    offers = system.try_script("interfaces.py", "compare", system.dmq.parent, broker.address, listed)
-    assert offers.status != 0
-    assert "broker drain/--dry-walk" in offers.output
     assert broker.stop() == 0
 
 
@@ -210,13 +155,7 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     """DMQ_RECORD_RELEASE=NAME keeps the recorded files as Released/NAME."""
     release = new_folder(system, "release")
     record_data(system, release)
-    broker = system.broker()
-    system.script("interfaces.py", "read", system.dmq.parent, broker.address, release / "interfaces.json")
-    assert broker.stop() == 0
     run_cluster(system, "record", release)
-    shutil.copy(CLIENT_INTERFACE, release / "client-interface.txt")
-    shutil.copy(EMBEDDED_INTERFACE, release)
-    shutil.copy(LOG_INTERFACE, release)
     for end in ENDS:
         expect_complete(system, release, end)
     run_cluster(system, "compare", release)

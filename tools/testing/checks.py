@@ -66,7 +66,7 @@ def run_checks(
 
 
 def check_client_interface(report: Report, built: build.Build) -> None:
-    """Ties the recorded interfaces, which system tests compare with the releases, to the built modules."""
+    """Compares each library's PublicInterface.txt with the built module."""
     report.add([_result_of("client-interface", ["tools/client-interface", built.folder])])
 
 

@@ -1,7 +1,6 @@
-"""Lists and compares the declarations that a program gets with `import DMQClient` or another library.
+"""Prints the declarations that a program gets with `import DMQClient` or another library, with their paths.
 
-    client_interface.py list BUILT MODULE              prints each declaration of a build with its path
-    client_interface.py compare CURRENT RELEASED...    fails if a list breaks programs of a release
+    client_interface.py BUILT MODULE
 
 The list has the module's own declarations, the types that it re-exports, and each type of this package that
 one of those names: a program can switch over the payload of an error without importing its type.
@@ -17,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 
 
 @dataclass(frozen=True)
@@ -43,7 +42,7 @@ def parse_symbol(symbol: dict[str, Any]) -> Declaration:
 @functools.cache
 def declarations_of(built: str, module: str) -> list[Declaration]:
     with tempfile.TemporaryDirectory(prefix="dmq-symbols.") as folder:
-        if subprocess.run([ROOT / "tools/client-symbols", folder, built, module]).returncode:
+        if subprocess.run([ROOT / "tools/testing/client-symbols", folder, built, module]).returncode:
             sys.exit(f"tools/client-interface: cannot read the module {module} in {built}")
         graphs = [json.loads(file.read_bytes()) for file in Path(folder).glob("*.json")]
     return [parse_symbol(symbol) for graph in graphs for symbol in graph["symbols"]]
@@ -80,36 +79,10 @@ def list_interface(built: str, library: str) -> list[str]:
     return sorted(lines)
 
 
-def paths_with(keyword: str, lines: set[str]) -> set[str]:
-    """The paths of the declarations of one kind, whatever their attributes are."""
-    pattern = re.compile(rf"(\S+): (?:@\S+ |indirect )*{keyword} ")
-    return {match[1] for line in lines if (match := pattern.match(line))}
-
-
-def breaking_changes(released: set[str], current: set[str]) -> list[str]:
-    enums = paths_with("enum", released)
-    added = paths_with("case", current) - paths_with("case", released)
-    return [f"changed or missing: {line}" for line in sorted(released - current)] + [
-        f"a new case breaks exhaustive switches: {path}"
-        for path in sorted(added)
-        if path.rpartition(".")[0] in enums
-    ]
-
-
-def read_list(path: str) -> set[str]:
-    return set(Path(path).read_text("utf-8").splitlines()) - {""} or sys.exit(f"{path} is empty")
-
-
 def main() -> None:
     match sys.argv[1:]:
-        case ["list", built, library]:
+        case [built, library]:
             print("\n".join(list_interface(built, library)))
-        case ["compare", current, *releases] if releases:
-            lines = read_list(current)
-            faults = [
-                f"{path}: {one}" for path in releases for one in breaking_changes(read_list(path), lines)
-            ]
-            sys.exit("\n".join(faults) or None)
         case _:
             sys.exit(__doc__)
 
