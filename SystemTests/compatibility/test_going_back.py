@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import shutil
 import signal
 import struct
 import time
@@ -14,6 +15,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import SMALL_NODES, WITHOUT_BALANCER
 from harness import Broker
+from journal_loads import SETTINGS, Load, discard_unsynced, expect_each_record_once, use_journal
 from kafka_installation import CLUSTER_ID, KafkaInstallation
 from numbered_producers import LIBRDKAFKA, read_numbers, repeat
 from scripts.group_offsets import commit_offsets, fetch_offsets
@@ -88,7 +90,9 @@ def finish(process, end=signal.SIGTERM):
 class Clients:
     """An idempotent producer, a transactional one and two groups, on the only partition of `events`."""
 
-    def __init__(self, addresses, replicas):
+    def __init__(self, addresses, replicas, other):
+        # After an orderly stop, Kafka remembers only a producer's last batch.
+        self.remembered_batches = 1 if other == "kafka" else IN_FLIGHT
         self.servers = ",".join(addresses)
         self.settings = {"bootstrap.servers": self.servers, "log_level": 0, **LIBRDKAFKA}
         self.admin = AdminClient(self.settings)
@@ -151,8 +155,8 @@ class Clients:
                 commit_offsets(member, [TopicPartition("events", 0, self.last_offset)])
 
     def check(self, leader):
-        # After an orderly stop, Kafka and dmq 0.6.0 remember only the last batch.
-        assert self.send(leader, self.sequence - 1) == self.last_offset
+        for age in range(self.remembered_batches):
+            assert self.send(leader, self.sequence - 1 - age) == self.last_offset - age
         for protocol in PROTOCOLS:
             with self.consumer(protocol) as consumer:
                 assert fetch_offsets(consumer, [TopicPartition("events", 0)])[0].offset == self.last_offset
@@ -183,7 +187,7 @@ def test_producers_transactions_and_groups_continue_on_the_other_broker_and_back
     address, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
     settings, data = settings_of(1, "broker,controller", controller, 1, address), system.new_path("data")
     node = system.broker(settings, data).process
-    clients = Clients([address], [1])
+    clients = Clients([address], [1], other[0])
     clients.write(address)
     finish(node, end)
     if end == signal.SIGKILL and other[0] == "kafka":
@@ -202,7 +206,7 @@ def test_producers_transactions_and_groups_continue_on_the_other_broker_and_back
     assert complaints(system) == []
 
 
-def test_the_other_broker_joins_follows_and_leads(system, start_other, end):
+def test_the_other_broker_joins_follows_and_leads(system, other, start_other, end):
     controller, own, foreign = (f"127.0.0.1:{free_port()}" for _ in range(3))
     own_data, foreign_data = system.new_path("data"), system.new_path("data")
     starts = {
@@ -212,7 +216,7 @@ def test_the_other_broker_joins_follows_and_leads(system, start_other, end):
     system.broker(settings_of(1, "controller", controller, 2))
     nodes = {address: start() for address, start in starts.items()}
     eventually(lambda: len(ask(own, "metadata", 1, topics=[]).brokers) == 2)
-    clients = Clients([own, foreign], [2, 3])
+    clients = Clients([own, foreign], [2, 3], other[0])
     for leader, successor in (own, foreign), (foreign, own):
         clients.write(leader)
         clients.wait_in_sync(2)
@@ -220,3 +224,19 @@ def test_the_other_broker_joins_follows_and_leads(system, start_other, end):
         clients.check(successor)
         nodes[leader] = starts[leader]()
         clients.wait_in_sync(2)
+
+
+@pytest.mark.earlier
+def test_the_last_release_needs_the_journal_volume_only_after_a_crash(system, request, end):
+    earlier = request.config.getoption("earlier") or pytest.skip("needs --earlier")
+    data, folder = system.new_path("data"), system.new_path("journals")
+    broker = system.broker({**SETTINGS, "dmq.journal.dir": folder}, data)
+    with Load(broker, partitions=20) as load:
+        use_journal(load, data, 3000)
+        finish(broker.process, end)
+    if end == signal.SIGKILL:
+        discard_unsynced(data)
+    else:
+        shutil.rmtree(folder)
+    command = [earlier.absolute(), "server", "--listen", "127.0.0.1:0", "--data-dir", data]
+    expect_each_record_once(Broker(*system.start("broker", *command)), load)

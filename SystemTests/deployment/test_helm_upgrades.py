@@ -18,7 +18,10 @@ from scripts.waiting import wait_for
 
 pytestmark = [pytest.mark.release, pytest.mark.containers, pytest.mark.seconds(20)]
 
-LAST_RELEASE = "2111e4b"
+LAST_RELEASE = "b51a960"
+# Kubernetes keeps the values and Secrets of older charts through all later upgrades.
+# The last release whose values have no section `journal`.
+RELEASE_WITHOUT_JOURNAL = "2111e4b"
 # The last release whose chart makes an ordinary Secret when it is rendered without the cluster.
 UNGUARDED_RELEASE = "d0da922"
 SECURED = "--set=tls.secretName=certificate,scram.enabled=true"
@@ -212,16 +215,10 @@ def test_the_last_release_takes_the_new_values_and_keeps_its_security(site, syst
 
     site.helm(*earlier)
     after = site.contents()["StatefulSet/shop-dmq"][0]
-    # The released chart ends a recovery after ten minutes, and this one after a day.
-    before["template"]["spec"]["containers"][0]["startupProbe"]["failureThreshold"] = 43_200
     # The chart's scripts may change.
     for spec in (before, after):
         del spec["template"]["metadata"]["annotations"]["checksum/settings"]
-        pod = spec["template"]["spec"]
-        del pod["containers"][0]["lifecycle"]
-        # The released chart has no volume for maintenance.
-        for items in (pod["volumes"], pod["initContainers"][0]["volumeMounts"]):
-            items[:] = [item for item in items if item["name"] != "dmq-maintenance"]
+        del spec["template"]["spec"]["containers"][0]["lifecycle"]
     assert after == before
 
     new = {
@@ -358,8 +355,8 @@ def test_one_refusal_has_the_commands_for_both_volumes(site):
     assert site.sizes() == ["50Gi", "16Gi"]
 
 
-def test_the_last_release_gets_journal_volumes_of_the_default_size(site, system):
-    site.helm("--set=replicas=1,voters=1", chart=released_chart(system, LAST_RELEASE))
+def test_reused_values_without_a_journal_get_journal_volumes_of_the_default_size(site, system):
+    site.helm("--set=replicas=1,voters=1", chart=released_chart(system, RELEASE_WITHOUT_JOURNAL))
     site.wait_for_pods("the pod", 1)
     adding = ["--reuse-values", "--set=journal.enabled=true"]
     site.follow(site.refusal(*adding))

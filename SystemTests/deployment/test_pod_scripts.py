@@ -99,8 +99,7 @@ def test_a_volume_that_had_tls_does_not_start_without_it(system, pod, snapshots)
     assert system.run(*pod.command("prepare.sh")).status == 0
 
 
-@pytest.mark.parametrize("obstacle", ["damaged snapshot", "image before 0.6.0"])
-def test_tls_is_kept_also_where_the_metadata_cannot_be_decoded(system, pod, obstacle):
+def test_tls_is_kept_also_where_the_metadata_cannot_be_decoded(system, pod):
     certificates, data = system.new_path("certificates"), pod.root / "var/lib/dmq/data"
     make_certificates(system, certificates)
     settings = {
@@ -119,10 +118,7 @@ def test_tls_is_kept_also_where_the_metadata_cannot_be_decoded(system, pod, obst
 
     wait_for("a snapshot with the broker", snapshots)
     broker.kill()
-    if obstacle == "damaged snapshot":
-        max(snapshots()).write_bytes(b"")
-    else:
-        pod.stand_in("dmq-dump-log", "exit 2")
+    max(snapshots()).write_bytes(b"")
     pod.choose("PLAINTEXT")
     refused = system.run(*pod.command("prepare.sh"))
     assert refused.status == 1 and "the cluster used SSL" in refused.output

@@ -29,7 +29,7 @@ SECRETS, INSTALL, UPGRADE = (
 )
 VALUES = yaml.safe_load(re.search(r"```yaml\n(.*?)```", PAGE, re.S)[1])
 REPOSITORY, VERSION = VALUES["image"]["repository"], VALUES["image"]["tag"]
-EARLIER_COMMIT, EARLIER_VERSION = "2111e4b", "0.6.0"
+EARLIER_COMMIT, EARLIER_VERSION = "b51a960", "0.7.0"
 BOOTSTRAP = "shop-dmq-bootstrap.prod.svc"
 # The nodes share an emulated processor with the kubelet.
 SLOW = {

@@ -1,11 +1,10 @@
-"""`dmq.journal.dir` with real volumes: crashes, a volume that hangs, is full or is lost, and the way back."""
+"""`dmq.journal.dir` with real volumes: crashes, and a volume that hangs, is full or is lost."""
 
 import shutil
 
 import pytest
 
 from clusters import ALONE, Cluster
-from harness import Broker
 from health_reports import codes, finding, told
 from journal_loads import (
     SETTINGS,
@@ -115,24 +114,6 @@ def test_an_accepted_loss_is_reported_and_the_records_return_with_the_volume(sys
         step("systemctl start", node=1)
     kept = b"".join(path.read_bytes() for path in cluster.data(1).glob("keyed-*-stray/*.log.aside"))
     assert all(b"<%d>" % number in kept for number in lost)
-
-
-@pytest.mark.release
-@pytest.mark.earlier
-@pytest.mark.seconds(6)
-def test_the_last_release_refuses_a_crashed_directory_and_opens_it_after_an_orderly_stop(system, request):
-    earlier = request.config.getoption("earlier") or pytest.skip("needs --earlier")
-    data, folder = system.new_path("data"), system.new_path("journals")
-    broker = system.broker(apart(folder), data)
-    with Load(broker, partitions=20) as load:
-        use_journal(load, data, 3000)
-        broker.kill()
-    command = [earlier.absolute(), "server", "--listen", "127.0.0.1:0", "--data-dir", data]
-    refused = system.run(*command)
-    assert refused.status == 1 and "start the release that wrote it" in refused.output
-    assert system.broker(apart(folder), data).stop() == 0
-    shutil.rmtree(folder)
-    expect_each_record_once(Broker(*system.start("broker", *command)), load)
 
 
 @pytest.mark.seconds(16)
