@@ -10,13 +10,18 @@ import pytest
 
 import stored_bucket_backup
 import stored_dead_letters
+import stored_definitions
 import stored_deleted
 import stored_features
+import stored_folder_backup
+import stored_journal_volume
+import stored_log_library
 import stored_results
 import stored_schemas
 import stored_set_aside
 import stored_streams
 from harness import RELEASED
+from scripts.archives import pack, unpack
 from scripts.ports import taking_turns
 
 RELEASES = sorted(folder.name for folder in RELEASED.iterdir())
@@ -24,6 +29,20 @@ FIRST_RELEASE = "ff5658d"
 # The first release had no replication and no backups.
 LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
 ENDS = ["clean", "killed"]
+# Each of these modules has `record` and `compare` for one kind of stored data.
+KINDS = [
+    stored_bucket_backup,
+    stored_dead_letters,
+    stored_definitions,
+    stored_deleted,
+    stored_folder_backup,
+    stored_journal_volume,
+    stored_log_library,
+    stored_results,
+    stored_schemas,
+    stored_set_aside,
+    stored_streams,
+]
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "100000000"}
 
@@ -41,7 +60,7 @@ def new_folder(system, name):
 def open_data(system, release, end):
     """Starts a broker on a copy of stored data."""
     folder = new_folder(system, end)
-    system.script("stored_data.py", "unpack", release / f"{end}.tar.zst", folder)
+    unpack(release / f"{end}.tar.zst", folder)
     return system.broker(SETTINGS, folder / "data")
 
 
@@ -106,6 +125,26 @@ def test_the_backup_of_a_release_in_a_bucket_is_restored_and_continued(system, r
     stored_bucket_backup.compare(system, RELEASED / release)
 
 
+@pytest.mark.parametrize("release", releases_with(stored_folder_backup.ARCHIVE))
+def test_the_pruned_backup_of_a_release_in_a_folder_is_restored_and_continued(system, release):
+    stored_folder_backup.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_journal_volume.ARCHIVE))
+def test_the_journal_of_a_release_is_replayed_from_its_own_volume(system, release):
+    stored_journal_volume.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_log_library.ARCHIVE))
+def test_the_log_library_reads_and_continues_the_folders_of_a_release(system, release):
+    stored_log_library.compare(system, RELEASED / release)
+
+
+@pytest.mark.parametrize("release", releases_with(stored_definitions.FILE))
+def test_the_exported_definitions_of_a_release_make_an_equal_cluster(system, release):
+    stored_definitions.compare(system, RELEASED / release)
+
+
 @pytest.mark.parametrize("release", releases_with(stored_results.FILE))
 def test_a_report_shows_the_figures_in_the_result_file_of_a_release(system, release):
     stored_results.compare(system, RELEASED / release)
@@ -142,11 +181,11 @@ def record_data(system, release):
     writer = system.broker({**SETTINGS, **early}, data)
     system.script("stored_data.py", "write", writer.address)
     writer.kill()
-    system.script("stored_data.py", "pack", data, release / "killed.tar.zst")
+    pack(data, release / "killed.tar.zst")
     reader = system.broker(SETTINGS, data)
     system.script("stored_data.py", "read", reader.address, release / "expected.json")
     assert reader.stop() == 0
-    system.script("stored_data.py", "pack", data, release / "clean.tar.zst")
+    pack(data, release / "clean.tar.zst")
 
 
 @pytest.mark.release
@@ -162,8 +201,7 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     with taking_turns(stored_features.SOURCE_PORT):
         stored_features.record(system, release)
         stored_features.compare(system, release)
-    kinds = stored_schemas, stored_set_aside, stored_streams, stored_deleted, stored_dead_letters
-    for stored in (*kinds, stored_bucket_backup, stored_results):
+    for stored in KINDS:
         stored.record(system, release)
         stored.compare(system, release)
     if name := os.environ.get("DMQ_RECORD_RELEASE"):
