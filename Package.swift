@@ -171,7 +171,9 @@ let layers: [[Target]] = [
         library(
             "LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],
             exclude: ["Exports.txt"]),
-        library("DMQLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+        library(
+            "DMQLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"],
+            exclude: ["PublicInterface.txt"]),
         library(
             "ObjectStore",
             [
@@ -279,7 +281,9 @@ let layers: [[Target]] = [
                 "RaftController", "RecordFormat", "Replication", "Security", "Settings", "SystemIO",
                 "Transport",
             ]),
-        library("EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"])),
+        library(
+            "EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"],
+            exclude: ["PublicInterface.txt"])),
 
     // The features that a node hosts. None imports another, and only Broker imports them.
     layer(
