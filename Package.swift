@@ -19,7 +19,7 @@ let strict: [SwiftSetting] = [
 let optimized: [CSetting] = [.unsafeFlags(["-O2"])]
 
 /// Release builds leave out the checks of exclusive access at run time.
-/// docs/decisions/0017-exclusive-access-is-checked-in-debug-builds.md says why.
+/// docs/decisions/0020-builds.md says why.
 let unchecked: [SwiftSetting] = [
     .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
 ]
@@ -46,7 +46,7 @@ func optional(_ name: String) -> Target.Dependency {
 }
 
 /// Modules that release builds do not optimize, because they handle no records and serve no requests.
-/// docs/decisions/0087-one-optimized-build.md has the rule and the measurements.
+/// docs/decisions/0020-builds.md has the rule and the measurements.
 let unoptimizedModules: Set = ["AdminCommands", "ClusterDefinition"]
 
 /// Without the second flag, another process would check all declarations and expand all macros again.

@@ -182,7 +182,7 @@ static connection *add_descriptor(int descriptor) {
     return new;
 }
 
-/// Has the options that dmq uses on loopback (docs/decisions/0024). Accepted sockets inherit them.
+/// Has the options that dmq uses on loopback (docs/decisions/0009). Accepted sockets inherit them.
 static int make_socket(void) {
     int yes = 1, new = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     require(new >= 0, "create a socket");

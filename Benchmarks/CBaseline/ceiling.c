@@ -269,7 +269,7 @@ int dmq_ceiling_serve(const char *path, int syncs) {
     int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
     if (server.directory < 0 || poll < 0 || listener < 0) return -1;
-    // As dmq does on the loopback interface (docs/decisions/0024).
+    // As dmq does on the loopback interface (docs/decisions/0009).
     setsockopt(listener, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
     if (bind(listener, (struct sockaddr *)&address, length) != 0 || listen(listener, 1024) != 0) return -1;
     if (getsockname(listener, (struct sockaddr *)&address, &length) != 0) return -1;

@@ -12,7 +12,7 @@
 ///
 /// A cluster is calm if no broker with replicas is absent or demoted. A goal never undoes what an earlier one
 /// wants, and each move brings its own goal nearer: so plans end, and do not oscillate.
-/// docs/decisions/0040-the-planner-is-a-list-of-greedy-goals.md has the reasons.
+/// docs/decisions/0040-balancer.md has the reasons.
 public enum Planner {
     /// A pure function: the same state gives the same plan.
     public static func plan(_ cluster: ClusterState, _ options: PlanOptions = PlanOptions()) -> Plan {

@@ -1,6 +1,6 @@
 /// Which replicas of a partition have their records. Being in sync says only that a replica gets the new
 /// ones, so every decision that relies on a replica's log asks here.
-/// See docs/decisions/0069-the-controller-knows-incomplete-replicas.md.
+/// See docs/decisions/0021-elections.md.
 public struct Completeness: Equatable, Sendable {
     /// The reports that still hold.
     public private(set) var reports: [ReplicaReport] = []

@@ -6,7 +6,7 @@
 
 public import RecordFormat
 
-/// The last elections in the committed part of a metadata log (decision 0097).
+/// The last elections in the committed part of a metadata log (decision 0091).
 ///
 /// Voters on older volumes use epochs and offsets a second time, and Raft compares nothing else. The CRC of a
 /// leader's first batch covers its node ID and the time, so it tells the two uses apart.

@@ -1,5 +1,5 @@
 // A deleted topic that can be brought back stays in the metadata, and its replicas keep running. Only clients
-// no longer see it (decision 0095). The mark is a ConfigRecord with resource type 115, which Kafka does not
+// no longer see it (decision 0090). The mark is a ConfigRecord with resource type 115, which Kafka does not
 // use, and which earlier dmq releases keep without reading it.
 //
 //   resourceName   name      value

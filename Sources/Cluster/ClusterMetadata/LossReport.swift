@@ -1,4 +1,4 @@
-// The report of a loss is a set-aside folder, and the metadata note where it lies (decision 0130). The note
+// The report of a loss is a set-aside folder, and the metadata note where it lies (decision 0060). The note
 // is a ConfigRecord with resource type 116, which Kafka does not use, and which earlier dmq releases keep
 // without reading it.
 //

@@ -98,7 +98,7 @@ public struct PartitionImage: Equatable, Sendable {
     /// once all replicas are in sync. Earlier records that a follower cuts off count as lost.
     public var doubtfulEpoch: LeaderEpoch { rare?.doubtfulEpoch ?? .none }
     /// The in-sync replica that is to take over. The leader asks for that election when the replica has all
-    /// its records (decision 0112).
+    /// its records (decision 0018).
     public var plannedLeader: Int32? { rare?.plannedLeader }
     /// The last leader, while the partition has none (KIP-966).
     public var lastKnownLeaders: [Int32] { rare?.lastKnownLeaders ?? [] }

@@ -22,7 +22,7 @@ public struct ClockReading: Hashable, Sendable {
 ///
 /// Each reading is kept as its distance from this node's monotonic clock. So it goes on while its node is
 /// down, and a jump of this node's wall clock does not move it. A delayed message only makes it earlier.
-/// See docs/decisions/0090-deletion-follows-the-node-that-keeps-most.md.
+/// See docs/decisions/0090-deletion.md.
 public struct ClockTable: Sendable {
     /// `dmq.clock.wait.ms`.
     public var waitMilliseconds: Int64

@@ -1,4 +1,4 @@
-/// When a cluster was founded. It tells two histories with one cluster ID apart (decision 0092).
+/// When a cluster was founded. It tells two histories with one cluster ID apart (decision 0014).
 public enum ClusterOrigin: Hashable, Sendable {
     /// The time in the cluster's first record, in milliseconds since 1970.
     case at(Int64)

@@ -1,7 +1,7 @@
 internal import Base
 
 /// Rules that keep a node from being elected on a history that the quorum has left: the empty log of a new
-/// disk, or a log from before a recovery of the quorum. Decisions 0044 and 0045 have the reasons.
+/// disk, or a log from before a recovery of the quorum. Decision 0044 has the reasons.
 extension RaftNode {
     /// Whether voters are known by node ID only. A node with a new disk then takes itself for a voter, and
     /// two of them could elect each other.

@@ -5,7 +5,7 @@ internal import LogStorage
 internal import RaftConsensus
 internal import RecordFormat
 
-/// Which cluster this node's metadata belong to, and whether it may found one (decision 0092).
+/// Which cluster this node's metadata belong to, and whether it may found one (decision 0014).
 extension Controller {
     /// When the cluster was founded; nil until this node knows that its first records are committed.
     public var origin: ClusterOrigin? { endpoint.origin }

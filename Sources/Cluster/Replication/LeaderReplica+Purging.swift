@@ -2,7 +2,7 @@ internal import LogStorage
 internal import RecordFormat
 
 // Followers whose logs end below a tombstone or transaction marker that compaction has purged from the
-// leader's log (docs/decisions/0032-a-follower-behind-a-purge-copies-the-log-again.md).
+// leader's log (docs/decisions/0006-compaction.md).
 //
 // | the follower's log | the leader |
 // | --- | --- |

@@ -1,7 +1,7 @@
 internal import LogStorage
 internal import RecordFormat
 
-/// A leader's preparation for a planned election (decision 0112).
+/// A leader's preparation for a planned election (decision 0018).
 ///
 /// | phase | ends after | new records | the election waits for |
 /// | --- | --- | --- | --- |

@@ -12,7 +12,7 @@ public enum PeerKind: Sendable, CaseIterable {
 }
 
 /// The memory for received frames, which all lanes share. It is divided so that no kind of peer can stop
-/// another (decision 0073).
+/// another (decision 0009).
 public final class FrameMemory: Sendable {
     /// For receives that take many frames at once, and for what a waiting connection has left of them.
     /// Nothing waits for it: when it is used up, connections receive frame by frame.

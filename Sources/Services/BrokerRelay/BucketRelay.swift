@@ -10,7 +10,7 @@ internal import SystemIO
 internal import Transport
 
 /// Replication through the bucket: the `RecordRelay` for topics with `dmq.replica.bucket.enable`.
-/// docs/decisions/0084-a-bucket-relays-records-between-racks.md has the design.
+/// docs/decisions/0084-racks.md has the design.
 package final class BucketRelay: LaneService, RecordRelay {
     let breaker: RelayBreaker
     /// Nil without a bucket. The breaker then tells health about records that should have used one.

@@ -3,7 +3,7 @@ internal import ObjectStore
 internal import Transport
 
 /// Repeats an upload or a download that takes much longer than usual, beside its first attempt. A few
-/// requests in a thousand take seconds in S3, and a second one rarely does (decision 0110).
+/// requests in a thousand take seconds in S3, and a second one rarely does (decision 0084).
 final class SecondAttempts: Sendable {
     /// One request. It may end early once `isWanted` returns false.
     typealias Attempt<Value> =

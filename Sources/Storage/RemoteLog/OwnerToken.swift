@@ -3,7 +3,7 @@
 internal import Base
 public import RecordFormat
 
-/// Shows which copy of a cluster's metadata owns an archive (decision 0096).
+/// Shows which copy of a cluster's metadata owns an archive (decision 0091).
 ///
 /// A running cluster commits one token after another, and then stores each in the bucket. Restored volumes
 /// therefore find a token there that their metadata never had.

@@ -1,6 +1,6 @@
 // Arithmetic for numbers from outside: settings, timestamps, claims of tokens and fields of requests. A
 // result that does not fit becomes the nearest number that does, so a time-out of `Int64.max` means "never".
-// docs/decisions/0028-numbers-from-outside-saturate.md says where to use it.
+// docs/decisions/0027-outside-values.md says where to use it.
 
 extension FixedWidthInteger {
     /// The sum, or the bound of the type that it exceeds.

@@ -43,7 +43,7 @@ final class QuorumWatch {
             guard let directory = server.node?.directoryID else { return begin() }
             let voter = voters.first { $0.replicaID == server.id }
             if voter?.replicaDirectoryID == directory { continue }
-            // The quorum has yet to find out about the disks of its voters (decision 0016).
+            // The quorum has yet to find out about the disks of its voters (decision 0044).
             if voter?.replicaDirectoryID == .unassigned { return begin() }
             if let voter { return remove(voter) }
             if absent == server.id { return begin() }

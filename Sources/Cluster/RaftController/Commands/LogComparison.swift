@@ -20,7 +20,7 @@ public struct LogEndReport: Hashable, Sendable {
 
 /// Chooses a leader among replicas that have all crashed: the one with the longest log. A faulty disk can
 /// lose even synced records. If its replica became the leader, the other replicas would truncate those
-/// records too. See docs/decisions/0021-crashed-replicas-compare-their-logs.md.
+/// records too. See docs/decisions/0021-elections.md.
 struct LogComparison {
     /// The crashed replicas, in the order of the partition's replica list.
     let replicas: [CrashedReplica]

@@ -2,7 +2,7 @@ internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
 
-// Planned changes of the leader (decision 0112). An in-sync replica may lack records that were acknowledged
+// Planned changes of the leader (decision 0018). An in-sync replica may lack records that were acknowledged
 // with `acks=1`. So the controller only names the next leader, and the present one asks for the election.
 extension PartitionTransition {
     /// Returns the state to store instead of `elected`, and its planned leader.

@@ -4,7 +4,7 @@ internal import RecordFormat
 
 /// Elections in which no active replica is certain to have all committed records. The metadata suggest a
 /// leader, and the logs have the last word.
-/// See docs/decisions/0093-every-election-after-a-loss-compares-logs.md.
+/// See docs/decisions/0021-elections.md.
 extension PartitionTransition {
     /// Whether the replica's log directory was replaced while the partition had no leader. Its broker creates
     /// no log then, so it reports an end only if the records have turned up.

@@ -2,7 +2,7 @@ internal import ClusterMetadata
 internal import RaftConsensus
 
 /// Lengthens the quorum's time-outs, at most to Kafka's defaults, while healthy voters can pause for longer
-/// than they allow (decision 0079).
+/// than they allow (decision 0075).
 struct TimeOutScale {
     /// Kafka runs one of the nodes.
     var hasKafka = false

@@ -5,7 +5,7 @@ internal import RaftConsensus
 public import RecordFormat
 internal import SystemIO
 
-/// Makes a stopped node the only voter of its quorum, after the majority was lost for good (decision 0045).
+/// Makes a stopped node the only voter of its quorum, after the majority was lost for good (decision 0044).
 ///
 /// The recovery is one snapshot, far ahead of the log in offset and epoch. It takes effect when that file is
 /// renamed, so a crash leaves the node recovered or unchanged. The next start finds that the log ends before

@@ -18,7 +18,7 @@ public enum ClusterChoice: Equatable, Sendable {
 }
 
 /// Compares this node's cluster with those of the controllers in its settings, while it is empty or its
-/// quorum is incomplete (decision 0092). On the first lane.
+/// quorum is incomplete (decision 0014). On the first lane.
 ///
 /// | this node | the others | result |
 /// | --- | --- | --- |

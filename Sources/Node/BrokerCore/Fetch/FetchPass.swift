@@ -1,4 +1,4 @@
-/// What a fetch asks of its lanes (docs/decisions/0100-a-fetch-decides-before-it-reads.md).
+/// What a fetch asks of its lanes (docs/decisions/0022-fetches.md).
 enum FetchPass {
     /// Check the partitions. Read the records that will be sent, and measure those that may not.
     case survey

@@ -13,7 +13,7 @@ struct FetchSessionKey: Hashable {
 /// A client's partitions, remembered between its fetches. On the lane of the connection.
 ///
 /// A fetch reads only the active partitions, so that its cost does not grow with the idle ones
-/// (docs/decisions/0022-idle-partitions-of-a-fetch-session-are-not-read.md).
+/// (docs/decisions/0022-fetches.md).
 ///
 /// | a partition is | until |
 /// | --- | --- |

@@ -8,7 +8,7 @@ package import SystemIO
 internal import Transport
 
 /// Finds the lanes that do not end their turn, whatever the cause, and has the node give up its leaderships
-/// until they do (decision 0123).
+/// until they do (decision 0041).
 ///
 /// Once a second, the first lane postpones an alarm if all other lanes have ended a turn. Only when the alarm
 /// rings does the watch's thread wake, and observe the lanes with `LaneProgress`.

@@ -6,7 +6,7 @@ internal import RecordFormat
 ///
 /// Each pair of a leader's and a follower's lane needs a replication stream. So a replica gets its *home
 /// lane*, which all brokers compute alike, unless that has its share already, and then a lane nearby.
-/// docs/decisions/0099-the-node-places-partitions.md has the alternatives.
+/// docs/decisions/0049-placement.md has the alternatives.
 struct LanePlanner {
     /// A replica that the metadata assign to this node.
     struct Replica {

@@ -4,7 +4,7 @@ internal import RaftController
 internal import RecordFormat
 
 /// Compares the reports of losses on this broker's disks with their notes in the metadata, so that a report
-/// outlives its disk (decision 0130). The methods wait for the disk.
+/// outlives its disk (decision 0060). The methods wait for the disk.
 ///
 /// | note | folder | result |
 /// | --- | --- | --- |

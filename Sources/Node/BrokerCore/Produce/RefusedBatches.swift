@@ -33,7 +33,7 @@ struct BatchSequences: Sendable {
 /// **A producer that the log does not know must not pass its own earlier batch,** which could never be
 /// written afterwards. So its batch is refused if the one before it has failed here. At a new leader it is
 /// also refused once, because that one may have failed on another lane or broker, and clients retry from
-/// their oldest batch (docs/decisions/0118-an-unknown-producer-begins-at-zero-or-with-a-retry.md).
+/// their oldest batch (docs/decisions/0005-accepting-batches.md).
 final class RefusedBatches {
     private struct Key: Hashable {
         let partition: TopicPartition

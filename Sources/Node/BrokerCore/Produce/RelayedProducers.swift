@@ -7,7 +7,7 @@ internal import Transport
 
 /// The producers of one lane whose records are replicated through a bucket. Their responses take a hundred
 /// times as long as others, so they may have more requests in flight. Health names those that still fall
-/// behind (decision 0110).
+/// behind (decision 0084).
 final class RelayedProducers {
     /// What the lanes of a node share.
     final class Shared: Sendable {

@@ -22,7 +22,7 @@ internal import Transport
 ///
 /// A forwarded batch must not overtake one that was refused. So records are forwarded only for partitions
 /// whose earlier records all in-sync replicas have, and only to the first new leader
-/// (docs/decisions/0018-records-are-forwarded-at-shutdown.md).
+/// (docs/decisions/0018-handover.md).
 ///
 /// Holding ends after `holdMilliseconds`, as the controller may have no other leader for a partition. Records
 /// for such a partition wait too: it has no leader once the broker may stop, and records that were appended

@@ -2,7 +2,7 @@
 ///
 /// A request with keys has a small batch for each of many lanes, and a shared connection carries them in one
 /// packet. One lane then sends or receives for all, so a lane with much traffic gets its own connection.
-/// docs/decisions/0072-lanes-share-a-connection-for-small-batches.md has the figures.
+/// docs/decisions/0071-replication.md has the figures.
 struct StreamSharing {
     /// The lanes whose streams share connections with those of this lane.
     private let group: Range<Int>

@@ -2,7 +2,7 @@
 // follower that has the older records but has not yet fetched the purged one would keep a deleted key, or an
 // open transaction, forever. So the log stores the *purged end offset*, below which such records may be
 // missing. The leader makes a follower whose log ends below that offset copy the whole log again
-// (docs/decisions/0032-a-follower-behind-a-purge-copies-the-log-again.md).
+// (docs/decisions/0006-compaction.md).
 //
 // The file `.dmq_purgedoffset` in the log's directory holds that offset (see `PurgedOffsetFile`).
 // The file is synced before any record is purged. If it is missing or invalid, the offset up to which the log

@@ -13,7 +13,7 @@ internal import RecordFormat
 /// The key is the producer's ID, with bit 62 moved to bit 56: `dmq restore` makes up IDs from 2^62 on. A
 /// producer whose ID has any of the bits 56 to 61 has no key, and no earlier batches in a snapshot.
 ///
-/// docs/decisions/0117-snapshots-keep-all-batches-in-flight.md has the reasons.
+/// docs/decisions/0005-accepting-batches.md has the reasons.
 enum EarlierBatches {
     private static let firstID: Int64 = 7 << 60
     /// Further before 1970 than any `producer.id.expiration.ms`, for a broker that does not know the time

@@ -4,7 +4,7 @@ enum ListenerSetting {
     static let prefix = "listener.name."
     /// The key of the JAAS entry, which lists a mechanism's users and the node's own credentials.
     static let loginConfiguration = "sasl.jaas.config"
-    /// The keys of TLS that can be changed for a listener while its broker runs, as in Kafka (decision 0111).
+    /// The keys of TLS that can be changed for a listener while its broker runs, as in Kafka (decision 0053).
     static let dynamicKeys = [
         BrokerSettings.keystoreLocation.name, BrokerSettings.keystoreType.name,
         BrokerSettings.keystorePassword.name, BrokerSettings.keyPassword.name,

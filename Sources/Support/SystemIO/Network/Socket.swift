@@ -51,7 +51,7 @@ public final class Socket: Sendable {
     }
 
     /// Selects Reno, which every kernel has. BBR, the default of some, sets a timer for each packet, and the
-    /// loopback interface has no queue that this would protect (decision 0024). It has to be done before the
+    /// loopback interface has no queue that this would protect (decision 0009). It has to be done before the
     /// handshake, because pacing stays on once BBR has started. Accepted sockets inherit the choice.
     private func avoidPacing() {
         let name = "reno"

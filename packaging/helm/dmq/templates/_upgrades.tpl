@@ -1,5 +1,5 @@
 {{/*
-Checks of an upgrade against the objects in the cluster (docs/decisions/0105). They fail before Helm changes
+Checks of an upgrade against the objects in the cluster (docs/decisions/0064). They fail before Helm changes
 anything. Without a cluster `lookup` finds nothing; files/prepare.sh and secret.yaml have the guards for that case.
 */}}
 
