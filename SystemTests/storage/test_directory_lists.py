@@ -50,9 +50,11 @@ def test_an_empty_entry_is_no_directory(system, working, setting):
     assert not list(working.iterdir())
 
 
-def test_an_empty_entry_does_not_repeat_the_working_directory(system, working):
+@pytest.mark.parametrize("form", ["log.dirs={0},", "metadata.log.dir={0} log.dirs={1},"])
+def test_an_empty_entry_does_not_repeat_the_working_directory(system, working, form):
+    settings = form.format(working, system.new_path("data")).split()
     for _ in range(2):
-        assert start(system, f"log.dirs={working},").stop() == 0
+        assert start(system, *settings).stop() == 0
 
 
 def test_an_empty_entry_stops_the_start_while_the_working_directory_has_data(system, working):

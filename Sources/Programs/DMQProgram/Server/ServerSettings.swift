@@ -144,7 +144,7 @@ struct ServerSettings {
         guard readsEnvironment, !keys.contains(where: { Self.directoryKeys.contains($0) }) else { return }
         namesDirectories = false
         do throws(SettingError) {
-            let path = try places.choose(metadata: Self.metadataPath(review().values))
+            let path = try places.choose(metadata: DirectoryList(review().values).metadataPath)
             if [path] != SettingValues().logDirectoryPaths { fallbackDirectory = path }
         } catch {
             directoryError = error
@@ -179,14 +179,9 @@ struct ServerSettings {
         }
     }
 
-    private static func metadataPath(_ settings: SettingValues) -> String? {
-        settings[BrokerSettings.metadataLogDirectory].flatMap { $0.isEmpty ? nil : DataPlaces.absolute($0) }
-    }
-
     var history: NodeHistory {
-        let settings = review().values
-        let directories = DirectoryList(settings)
-        let others = [directories.unnamedPath, Self.metadataPath(settings)].compactMap { $0 }
+        let directories = DirectoryList(review().values)
+        let others = [directories.unnamedPath, directories.metadataPath].compactMap { $0 }
         return NodeHistory(paths: directories.paths + others)
     }
 
@@ -205,7 +200,7 @@ struct ServerSettings {
         }
         configuration.newClusterID = environment.clusterID?.value
         do throws(SettingError) {
-            if let path = Self.metadataPath(settings) {
+            if let path = directories.metadataPath {
                 try configuration.placeMetadata(in: path, PosixFileSystem())
             }
         } catch {
