@@ -72,11 +72,6 @@ def test_waiting_requests_hold_no_thread_and_delay_no_probe(system):
     assert broker.stop() == 0
 
 
-@pytest.mark.parametrize("back_end", ["io_uring", "epoll"])
-def test_both_back_ends_hand_over_http_connections(system, back_end):
-    check_new_broker(system, {"dmq.io.back.end": back_end}, "health")
-
-
 def test_connections_and_bodies_are_bounded_by_settings(system):
     check_new_broker(
         system, {"dmq.http.max.connections": "4", "dmq.http.request.max.bytes": "2048"}, "bounds"

@@ -10,8 +10,8 @@ from pathlib import Path
 # The files of release ac8e421, which are older than these checks. Add nothing here.
 _OLD_FILES = {
     "Benchmarks/AllocationCounter": "counter.c include/CAllocationCounter.h",
-    "Benchmarks/CBaseline": "append.c ceiling.c child.c crowd.c frames.h include/CBaseline.h load.c load.h"
-    " look.c measure.c send.c",
+    "Benchmarks/CBaseline": "append.c ceiling.c child.c frames.h include/CBaseline.h load.c load.h"
+    " look.c measure.c",
     "Sources/Admin/CConsole": "include/CConsole.h pages.c",
     "Sources/CLibraries": "CCurl/shim.h CLZ4/shim.h CLiburing/shim.h CLinux/shim.h CMicrohttpd/shim.h"
     " COpenSSL/shim.h CSQLite/shim.h CSnappy/shim.h CZlib/shim.h CZstd/shim.h",
