@@ -373,7 +373,7 @@ struct ReadinessNetworkTests {
         #expect(readiness.count == before + 50)
     }
 
-    @Test("A wait with nothing to come ends with its time", arguments: [200_000, 2_000_000] as [UInt64])
+    @Test("A wait with nothing to come ends with its time", arguments: [200_000, 1_100_000] as [UInt64])
     func wait(nanoseconds: UInt64) throws {
         let (network, clock) = (try makeNetwork(), SystemClock())
         // The kernel interrupts a wait of this thread whenever it tears down an earlier test's io_uring, and

@@ -43,8 +43,8 @@ final class EpollPoller {
 
     /// Events taken at once.
     private static let eventCount = 256
-    /// The unit of epoll_wait's time-out. Rounding up to it would double the shortest delay of a sync.
-    private static let coarseNanoseconds: UInt64 = 1_000_000
+    /// Shorter waits are not rounded up to milliseconds, which would double the shortest delay of a sync.
+    private static let coarseNanoseconds: UInt64 = 1_000_000_000
 
     /// - Throws: when the process has no descriptors left.
     init() throws(IOError) {
