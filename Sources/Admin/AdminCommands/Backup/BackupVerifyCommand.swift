@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import ClusterBackup
 internal import ClusterTools
 internal import CommandLineKit
@@ -52,16 +53,12 @@ enum BackupVerifyCommand {
         json.field("topics", check.topicCount)
         json.field("records", check.recordCount)
         json.field("bytes", check.byteCount)
-        json.array("damage") { json in
-            for damage in check.damage {
-                json.object { json in
-                    json.field("topic", damage.partition.topic)
-                    json.field("partition", damage.partition.partition)
-                    json.field("firstOffset", damage.offsets.lowerBound.rawValue)
-                    json.field("nextOffset", damage.offsets.upperBound.rawValue)
-                    json.field("reason", damage.reason)
-                }
-            }
+        json.objects("damage", check.damage) { damage, json in
+            json.field("topic", damage.partition.topic)
+            json.field("partition", damage.partition.partition)
+            json.field("firstOffset", damage.offsets.lowerBound.rawValue)
+            json.field("nextOffset", damage.offsets.upperBound.rawValue)
+            json.field("reason", damage.reason)
         }
     }
 

@@ -99,23 +99,3 @@ extension BundlePart {
         }
     }
 }
-
-extension Client {
-    /// Runs `body` with a new client of the same configuration, which does not announce its retries.
-    /// - Parameter servers: replace the bootstrap servers.
-    func withTwin<Value>(servers: [String]? = nil, _ body: (Admin) async throws -> Value) async throws
-        -> Value
-    {
-        var own = configuration
-        (own.bootstrapServers, own.noBrokerReached) = (servers ?? own.bootstrapServers, nil)
-        let twin = try Client(own)
-        do {
-            let value = try await body(Admin(twin))
-            await twin.close()
-            return value
-        } catch {
-            await twin.close()
-            throw error
-        }
-    }
-}

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterRules
 internal import CommandLineKit
@@ -83,9 +84,7 @@ struct CanStopRun {
             json.array("nodes") { json in for id in ids { json.value(id) } }
             json.field("canStop", canStop)
             json.field("error", error)
-            json.array("consequences") { json in
-                for consequence in consequences { json.object { Self.write(consequence, &$0) } }
-            }
+            json.objects("consequences", consequences, Self.write)
         }
         try output.flush()
     }
@@ -97,13 +96,9 @@ struct CanStopRun {
         json.field("text", consequence.text)
         json.field("remedy", consequence.remedy)
         json.array("awaitedNodes") { json in for id in effect?.nodes ?? [] { json.value(id) } }
-        json.array("partitions") { json in
-            for place in effect?.partitions ?? [] {
-                json.object { json in
-                    json.field("topic", place.topic)
-                    json.field("partition", place.partition)
-                }
-            }
+        json.objects("partitions", effect?.partitions ?? []) { place, json in
+            json.field("topic", place.topic)
+            json.field("partition", place.partition)
         }
     }
 }

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterRules
 internal import ClusterTools
@@ -358,16 +359,12 @@ enum ClusterCommand {
         try output.json { json in
             json.field("clusterID", cluster.clusterID)
             json.field("controller", outage == nil ? cluster.controllerID : nil)
-            json.array("brokers") { json in
-                for broker in cluster.brokers {
-                    json.object { json in
-                        json.field("id", broker.id)
-                        json.field("host", broker.endpoint.host)
-                        json.field("port", broker.endpoint.port)
-                        json.field("rack", broker.rack)
-                        json.field("fenced", broker.isFenced)
-                    }
-                }
+            json.objects("brokers", cluster.brokers) { broker, json in
+                json.field("id", broker.id)
+                json.field("host", broker.endpoint.host)
+                json.field("port", broker.endpoint.port)
+                json.field("rack", broker.rack)
+                json.field("fenced", broker.isFenced)
             }
         }
     }

@@ -116,38 +116,26 @@ struct ClusterHealth {
 
     private func writeFields(_ json: inout JSONText) {
         json.field("healthy", problems.isEmpty)
-        json.array("problems") { json in
-            for problem in problems {
-                json.object { json in
-                    json.field("code", problem.code.name)
-                    json.field("severe", problem.severity == .broken)
-                    json.field("text", problem.line)
-                    json.field("cause", problem.text)
-                    json.field("remedy", problem.remedy)
-                    json.array("nodes") { json in for id in problem.nodes { json.value(id) } }
-                    json.array("details") { json in for detail in problem.details { json.value(detail) } }
-                }
-            }
+        json.objects("problems", problems) { problem, json in
+            json.field("code", problem.code.name)
+            json.field("severe", problem.severity == .broken)
+            json.field("text", problem.line)
+            json.field("cause", problem.text)
+            json.field("remedy", problem.remedy)
+            json.array("nodes") { json in for id in problem.nodes { json.value(id) } }
+            json.array("details") { json in for detail in problem.details { json.value(detail) } }
         }
-        json.array("advice") { json in
-            for advice in diagnosis.advice {
-                json.object { json in
-                    json.field("code", advice.code.name)
-                    json.field("text", advice.text)
-                    json.field("command", advice.remedy)
-                }
-            }
+        json.objects("advice", diagnosis.advice) { advice, json in
+            json.field("code", advice.code.name)
+            json.field("text", advice.text)
+            json.field("command", advice.remedy)
         }
         diagnosis.writeChecks(&json)
         json.array("notes") { json in for note in notes { json.value(note) } }
-        json.array("moves") { json in
-            for move in moves {
-                json.object { json in
-                    json.field("topic", move.partition.topic)
-                    json.field("partition", move.partition.partition)
-                    move.state.write(&json)
-                }
-            }
+        json.objects("moves", moves) { move, json in
+            json.field("topic", move.partition.topic)
+            json.field("partition", move.partition.partition)
+            move.state.write(&json)
         }
     }
 }

@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
@@ -54,16 +55,12 @@ enum LogDirectoriesCommand {
                 json.field("atRequestLimit", load.isAtRequestLimit)
                 json.field("journal", load.journalPlace.map { "\($0)" })
             }
-            json.array("partitions") { json in
-                for replica in directory.replicas {
-                    json.object { json in
-                        json.field("topic", replica.partition.topic)
-                        json.field("partition", replica.partition.partition)
-                        json.field("byteCount", replica.byteCount)
-                        json.field("offsetLag", replica.offsetLag)
-                        json.field("future", replica.isFuture)
-                    }
-                }
+            json.objects("partitions", directory.replicas) { replica, json in
+                json.field("topic", replica.partition.topic)
+                json.field("partition", replica.partition.partition)
+                json.field("byteCount", replica.byteCount)
+                json.field("offsetLag", replica.offsetLag)
+                json.field("future", replica.isFuture)
             }
         }
     }

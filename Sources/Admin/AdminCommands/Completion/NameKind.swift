@@ -41,25 +41,18 @@ enum NameKind: String, CaseIterable {
         configuration.apiMilliseconds = Self.timeoutMilliseconds
         configuration.requestMilliseconds = Self.timeoutMilliseconds
         configuration.connectMilliseconds = Self.timeoutMilliseconds
-        let client = try Client(configuration)
-        let admin = Admin(client)
-        do {
-            let names: [String]
+        return try await Client(configuration).closing { client in
+            let admin = Admin(client)
             switch self {
-            case .groups: names = try await admin.listGroups().found.map(\.id)
-            case .queues: names = try await admin.listGroups().found.filter(\.isQueue).map(\.id)
-            case .brokers: names = try await admin.describeCluster().brokers.map { "\($0.id)" }
-            case .subjects: names = try await RegistryCaller(client).subjects()
+            case .groups: return try await admin.listGroups().found.map(\.id)
+            case .queues: return try await admin.listGroups().found.filter(\.isQueue).map(\.id)
+            case .brokers: return try await admin.describeCluster().brokers.map { "\($0.id)" }
+            case .subjects: return try await RegistryCaller(client).subjects()
             default:
-                names = try await admin.describeTopics().compactMap { name, topic in
+                return try await admin.describeTopics().compactMap { name, topic in
                     (try? topic.get().isInternal) == false ? name : nil
                 }.sorted()
             }
-            await client.close()
-            return names
-        } catch {
-            await client.close()
-            throw error
         }
     }
 

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterRules
 internal import ClusterTools
@@ -136,40 +137,32 @@ struct GroupReport {
                 json.field("epoch", epochs.group)
                 json.field("assignmentEpoch", epochs.assignment)
             }
-            json.array("members") { json in
-                for member in group.members {
-                    json.object { json in
-                        json.field("member", member.id)
-                        json.field("instance", member.instanceID)
-                        json.field("client", member.clientID)
-                        json.field("host", member.host)
-                        json.array("partitions") { json in
-                            for partition in member.partitions ?? [] { json.value("\(partition)") }
-                        }
-                        if let tasks = member.tasks { json.object("tasks") { Self.write(tasks, &$0) } }
-                        guard let epoch = member.epoch else { return }
-                        json.field("epoch", epoch)
-                        json.array("target") { json in
-                            for partition in member.target ?? [] { json.value("\(partition)") }
-                        }
-                    }
+            json.objects("members", group.members) { member, json in
+                json.field("member", member.id)
+                json.field("instance", member.instanceID)
+                json.field("client", member.clientID)
+                json.field("host", member.host)
+                json.array("partitions") { json in
+                    for partition in member.partitions ?? [] { json.value("\(partition)") }
+                }
+                if let tasks = member.tasks { json.object("tasks") { Self.write(tasks, &$0) } }
+                guard let epoch = member.epoch else { return }
+                json.field("epoch", epoch)
+                json.array("target") { json in
+                    for partition in member.target ?? [] { json.value("\(partition)") }
                 }
             }
             if command.flag("members") { return }
             if let queue { return queue.write(to: &json) }
-            json.array("offsets") { json in
-                for line in lines {
-                    json.object { json in
-                        json.field("topic", line.partition.topic)
-                        json.field("partition", line.partition.partition)
-                        json.field("committed", line.committed?.rawValue)
-                        json.field("end", line.end?.rawValue)
-                        json.field("lag", line.lag)
-                        json.field("lagMilliseconds", Self.age(line, now))
-                        json.field("metadata", line.metadata)
-                        json.field("member", line.member?.id)
-                    }
-                }
+            json.objects("offsets", lines) { line, json in
+                json.field("topic", line.partition.topic)
+                json.field("partition", line.partition.partition)
+                json.field("committed", line.committed?.rawValue)
+                json.field("end", line.end?.rawValue)
+                json.field("lag", line.lag)
+                json.field("lagMilliseconds", Self.age(line, now))
+                json.field("metadata", line.metadata)
+                json.field("member", line.member?.id)
             }
         }
     }

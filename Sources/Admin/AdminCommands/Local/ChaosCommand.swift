@@ -180,14 +180,7 @@ enum ChaosCommand {
         if let text = command.arguments.first { return try number(text) }
         let client = try Client(
             ClientConfiguration(bootstrapServers: cluster.nodes.map { "127.0.0.1:\($0.port)" }))
-        let leader: Int32?
-        do {
-            leader = try await Admin(client).describeCluster().controllerID
-            await client.close()
-        } catch {
-            await client.close()
-            throw error
-        }
+        let leader = try await client.closing { try await Admin($0).describeCluster().controllerID }
         guard let leader, leader >= 0 else {
             throw CommandFailure("the cluster has no controller at the moment; try again")
         }

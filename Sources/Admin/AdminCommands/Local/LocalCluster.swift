@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
@@ -63,14 +64,10 @@ struct LocalCluster {
     func save() throws {
         var json = JSONText()
         json.object { json in
-            json.array("nodes") { json in
-                for node in nodes {
-                    json.object { json in
-                        json.field("id", node.id)
-                        json.field("port", node.port)
-                        json.field("pid", node.processID)
-                    }
-                }
+            json.objects("nodes", nodes) { node, json in
+                json.field("id", node.id)
+                json.field("port", node.port)
+                json.field("pid", node.processID)
             }
             json.array("voters") { json in for voter in voters { json.value(voter) } }
         }

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterTools
 internal import CommandLineKit
@@ -72,16 +73,12 @@ enum MigrateCommand {
                 for broker in survey.kafkaBrokers { json.value(broker.id) }
             }
             json.field("kafkaControllers", survey.hasKafkaControllers)
-            json.array("findings") { json in
-                for finding in review.findings {
-                    json.object { json in
-                        json.field("severity", "\(finding.severity)")
-                        json.field("text", finding.text)
-                        json.field("kind", finding.kind)
-                        json.array("names") { json in
-                            for name in finding.names { json.value(name) }
-                        }
-                    }
+            json.objects("findings", review.findings) { finding, json in
+                json.field("severity", "\(finding.severity)")
+                json.field("text", finding.text)
+                json.field("kind", finding.kind)
+                json.array("names") { json in
+                    for name in finding.names { json.value(name) }
                 }
             }
             json.array("steps") { json in

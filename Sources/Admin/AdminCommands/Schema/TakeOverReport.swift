@@ -1,3 +1,4 @@
+internal import AdminViews
 internal import ClusterTools
 internal import CommandLineKit
 internal import Schemas
@@ -58,14 +59,10 @@ struct TakeOverReport {
         }
         json.field("mode", review.mode.rawValue)
         json.field("compared", comparedURL)
-        json.array("findings") { json in
-            for finding in findings {
-                json.object { json in
-                    json.field("kind", finding.kind.rawValue)
-                    json.field("subject", finding.subject)
-                    json.field("text", finding.text)
-                }
-            }
+        json.objects("findings", findings) { finding, json in
+            json.field("kind", finding.kind.rawValue)
+            json.field("subject", finding.subject)
+            json.field("text", finding.text)
         }
     }
 }

@@ -19,15 +19,13 @@ enum QuotaCommand {
             throw CommandLineError.missingOption("--user, --client or --ip", expected: "NAME")
         }
         let changes = action == .set ? try changes(command) : [:]
-        return try await ClientOptions.withClient(command) { client in
-            let output = Output()
+        return try await ClientOptions.withOutput(command) { client, output in
             switch action {
             case .set: try await change(entity, changes, command, Admin(client, command), output)
             case .remove: try await remove(entity, command, Admin(client, command), output)
             case .list: try await list(entity, command, Admin(client, command), output)
             }
-            try output.flush()
-            return 0
+            return true
         }
     }
 

@@ -13,16 +13,14 @@ enum TokenCommand {
     }
 
     static let command = Subcommand(description: description) { (action: Action, command) in
-        try await ClientOptions.withClient(command) { client in
+        try await ClientOptions.withOutput(command) { client, output in
             let admin = Admin(client, command)
-            let output = Output()
             switch action {
             case .create: try await create(command, admin, output)
             case .renew, .expire: try await move(renews: action == .renew, command, admin, output)
             case .list: try await list(command, admin, output)
             }
-            try output.flush()
-            return 0
+            return true
         }
     }
 

@@ -1,3 +1,4 @@
+internal import AdminViews
 import Base
 internal import ClusterMetadata
 internal import ClusterRules
@@ -81,15 +82,11 @@ extension ReplicaState {
         json.array("incomplete") { json in for node in partition.incompleteReplicas { json.value(node) } }
         json.array("adding") { json in for node in move?.adding ?? [] { json.value(node) } }
         json.array("removing") { json in for node in move?.removing ?? [] { json.value(node) } }
-        json.array("followers") { json in
-            for follower in followers {
-                json.object { json in
-                    json.field("broker", follower.broker)
-                    json.field("missingRecords", follower.missingRecordCount)
-                    json.field("lagMilliseconds", follower.lagMilliseconds)
-                    json.field("copiedPercent", follower.copiedPercentage)
-                }
-            }
+        json.objects("followers", followers) { follower, json in
+            json.field("broker", follower.broker)
+            json.field("missingRecords", follower.missingRecordCount)
+            json.field("lagMilliseconds", follower.lagMilliseconds)
+            json.field("copiedPercent", follower.copiedPercentage)
         }
     }
 }
