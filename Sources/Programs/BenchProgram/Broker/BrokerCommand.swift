@@ -179,9 +179,6 @@ enum BrokerCommand {
                 "stored-partitions", .integer(1...1_000_000), default: "10000",
                 summary: "restart: number of partitions"),
             CommandOption(
-                "stored-batches", .integer(0...100_000), default: "0",
-                summary: "restart: batches in each of up to 5000 partitions, whose logs are then recovered"),
-            CommandOption(
                 "replicated-partitions", .integer(1...5000), default: "2000",
                 summary: "replication-partitions: number of partitions, each with three replicas"),
             CommandOption(

@@ -22,8 +22,6 @@ struct BrokerOptions: Equatable {
     var warmUp = Duration.seconds(3)
     /// Of a server that starts again.
     var storedPartitionCount = 10_000
-    /// In each of them, up to the partitions of one topic.
-    var storedBatchCount = 0
     /// Of a cluster.
     var replicatedPartitionCount = 2000
     /// Path of the program `dmq`.
@@ -52,7 +50,6 @@ struct BrokerOptions: Equatable {
         reader.integer("in-flight", &inFlight)
         reader.integer("rate", &rate)
         reader.integer("stored-partitions", &storedPartitionCount)
-        reader.integer("stored-batches", &storedBatchCount)
         reader.integer("replicated-partitions", &replicatedPartitionCount)
         reader.duration("duration", &duration)
         // A shorter run ends before the journal's second lap and the kernel's write-back.

@@ -20,7 +20,7 @@ extension Benchmark {
         Benchmark(
             title: "broker, start and idle with \(options.storedPartitionCount) partitions",
             baselineName: "\(options.partitionCount)",
-            settings: options.shown(.idle) + [("batches in each", "\(options.storedBatchCount)")],
+            settings: options.shown(.idle),
             metrics: [.creation, .stop, .start, .startAfterKill, .memory, .descriptors, .coreShare]
         ) {
             let many = try StoredNode(options, partitionCount: options.storedPartitionCount)
@@ -44,7 +44,6 @@ private struct StoredNode {
     private static let topicPartitionCount = 5_000
 
     private let node: TestedCluster
-    /// With the partitions of the first topic, which alone gets records.
     private let options: BrokerOptions
     private var creationMilliseconds = 0.0
     private var stopMilliseconds = 0.0
@@ -52,20 +51,14 @@ private struct StoredNode {
     init(_ options: BrokerOptions, partitionCount: Int) throws {
         let node = try options.nodes().start()
         self.node = node
-        self.options = options.with(\.partitionCount, min(partitionCount, Self.topicPartitionCount))
+        self.options = options
         creationMilliseconds = try milliseconds {
             for first in stride(from: 0, to: partitionCount, by: Self.topicPartitionCount) {
                 try node.makeTopic(
-                    first == 0 ? TestedCluster.topic : "from-\(first)",
-                    partitionCount: min(Self.topicPartitionCount, partitionCount - first))
+                    "from-\(first)", partitionCount: min(Self.topicPartitionCount, partitionCount - first))
             }
         }
-        try writeToEachPartition(batchCount: options.storedBatchCount)
         stopMilliseconds = try milliseconds { try node.stop(0) }
-    }
-
-    private func writeToEachPartition(batchCount: Int) throws {
-        if batchCount > 0 { try PreparedLoad(on: node, options).fill(batchCount * options.partitionCount) }
     }
 
     func measure() throws -> Sample {
@@ -74,8 +67,6 @@ private struct StoredNode {
         (sample[.creation], sample[.stop]) = (creationMilliseconds, stopMilliseconds)
         sample[.start] = node.startMilliseconds
         sample[.descriptors] = Double(node.children[0].descriptorCount)
-        // What a kill leaves to be recovered.
-        try writeToEachPartition(batchCount: min(options.storedBatchCount, 1))
         node.kill(0)
         try node.start([0])
         sample[.startAfterKill] = node.startMilliseconds

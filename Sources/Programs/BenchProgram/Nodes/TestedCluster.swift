@@ -264,8 +264,8 @@ final class TestedCluster {
         }
     }
 
-    /// Returns once a node leads none of a topic's partitions any more, as all nodes that run say.
-    func awaitOtherLeaders(than node: Int, of topic: String) throws {
+    /// Returns once running nodes lead all of a topic's partitions, as each of them says.
+    func awaitRunningLeaders(of topic: String) throws {
         let running = runningNodes
         try wait(for: "other leaders") {
             try running.allSatisfy { other in

@@ -101,7 +101,7 @@ extension TestedCluster {
     fileprivate func takeOver(from node: Int) throws -> Double {
         let time = try milliseconds {
             kill(node)
-            try awaitOtherLeaders(than: node, of: Self.topic)
+            try awaitRunningLeaders(of: Self.topic)
         }
         try start([node])
         try restoreLeaders(of: Self.topic)

@@ -11,7 +11,6 @@ extension Benchmark {
             ("codec", options.codecName), ("partitions", "\(options.partitionCount)"),
             ("appenders", "\(options.appenderCount)"),
             ("back end", try AppendQueues.make(options.backEnd, log: .silent).name),
-            ("preallocate", options.preallocates ? "on" : "off"),
             ("recycle", options.recycles ? "on" : "off"),
             ("run", options.totalByteCount.asBytes), ("crc", CRC32C.routineName),
         ]
@@ -218,7 +217,7 @@ final class Appends {
         let group = min(max(options.appenderCount / options.partitionCount, 1), 1024)
         var plan = dmq_append_plan(
             batchCount: batchCount, group: Int32(group), syncs: options.durability == .synced ? 1 : 0,
-            allocationStep: options.preallocates ? 16 << 20 : 0)
+            allocationStep: 16 << 20)
         var outcome = dmq_append_outcome()
         var written = [UInt64](repeating: 0, count: Int(batchCount))
         var synced = [UInt64](repeating: 0, count: options.durability == .synced ? Int(batchCount) : 1)

@@ -8,10 +8,8 @@ extension Benchmark {
     /// Appends through `DurableLog` from so many tasks, beside the C baseline of `append`. The baseline gets
     /// finished batches, while these tasks also encode and compress their records.
     static func library(_ options: StorageOptions) throws -> Benchmark {
-        guard options.partitionCount == 1, options.backEnd == .auto, options.preallocates, !options.recycles
-        else {
-            throw BenchmarkError.wrongOptions(
-                "the library has no --partitions, --back-end, --preallocate or --recycle")
+        guard options.partitionCount == 1, options.backEnd == .auto else {
+            throw BenchmarkError.wrongOptions("the library has no --partitions or --back-end")
         }
         let shown = ["batch", "record", "codec", "appenders", "run", "crc"]
         return Benchmark(

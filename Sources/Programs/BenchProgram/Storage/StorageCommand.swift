@@ -47,8 +47,6 @@ enum StorageCommand {
         return 0
     }
 
-    private static let onOff = OptionKind.choice(["on", "off"])
-
     private static let options =
         [
             CommandOption(
@@ -69,12 +67,6 @@ enum StorageCommand {
             CommandOption(
                 "back-end", .choice(AppendQueueChoice.allCases.map(\.rawValue)), default: "auto",
                 summary: "kernel interface of the append queue"),
-            CommandOption(
-                "preallocate", onOff, default: "on",
-                summary: "preallocate disk blocks, in dmq and in the baseline"),
-            CommandOption(
-                "recycle", onOff, default: "off",
-                summary: "reuse the cached files of deleted segments, in dmq and in the baseline"),
             CommandOption("total-bytes", .byteCount, default: "1GiB", summary: "bytes per run"),
             CommandOption("segment-bytes", .byteCount, default: "1GiB", summary: "size of a segment"),
         ] + SuiteOptions.commandOptions

@@ -13,7 +13,7 @@ struct StorageOptions: Equatable {
     var appenderCount = 1
     var durability = AckDurability.pageCache
     var backEnd = AppendQueueChoice.auto
-    var preallocates = true
+    /// Whether both sides reuse the cached files of deleted segments, as half of `storage all` does.
     var recycles = false
     /// Bytes of one run.
     var totalByteCount = 1 << 30
@@ -36,8 +36,6 @@ struct StorageOptions: Equatable {
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         appenderCount = command.integerIfGiven("appenders") ?? (durability == .synced ? 64 : 1)
         backEnd = AppendQueueChoice(rawValue: command.text("back-end")) ?? .auto
-        preallocates = command.text("preallocate") == "on"
-        recycles = command.text("recycle") == "on"
     }
 
     /// Sizes that take a second in all, enough to run every line of the benchmarks.
@@ -71,7 +69,6 @@ struct StorageOptions: Equatable {
         var configuration = LogConfiguration()
         configuration.segmentByteCount = segmentByteCount
         configuration.fileDeleteDelayMilliseconds = 0
-        configuration.preallocatesSegments = preallocates
         configuration.durability = durability
         return configuration
     }
