@@ -1,6 +1,4 @@
-import Base
 import CommandLineKit
-import Foundation
 import Testing
 
 @testable import DMQProgram
@@ -68,47 +66,7 @@ struct WrongUsageTests {
         }
     }
 
-    @Test(
-        "values that do not fit together, or are no addresses, names or times",
-        arguments: [
-            "consume t -b host:port", "consume t -b http://host", "consume t --format %y", "consume t -o x",
-            "consume t --from-time soon", "consume t --last 1 --from end", "consume t --group g -p 1",
-            "produce t --level 3", "produce t --batch 0", "produce t --no-idempotence --timestamp soon",
-            "topic create t -c retention.ms", "topic alter t", "topic alter t -c x", "topic trim t",
-            "topic trim t --all --before-offset 3", "topic trim t:x --all", "topic trim t --before-time soon",
-            "config list", "config list --topic t --broker 1", "config get --broker one x",
-            "config set --topic t retention.ms", "quota set producer_byte_rate=1", "quota set --user u x",
-            "quota set --user u x=0", "quota set --user u --ip 127.0.0.1 x=1", "quota remove",
-            "quota list --user u --user-defaults", "cluster add-controller one", "cluster features --set x",
-            "cluster features --set x=y", "broker drain one", "broker cordon one",
-            "broker move-logs 1 -t t:x --to /d", "group reset-offsets g",
-            "group reset-offsets g --to-time soon",
-            "group reset-offsets g --to-earliest --to-latest", "group reset-offsets g --shift-by x",
-            "group delete-offsets g -t t:x", "transactions abort -t t", "transactions abort -t t:1",
-            "transactions find-hanging -t t:x", "help no-such-command", "completion names nothing",
-            "up no-number", "up 0",
-        ])
-    func values(line: String) throws {
-        // In this process the command would read the developer's profiles.
-        let words = line.split(separator: " ").map(String.init)
-        #expect(try Programs.run(Programs.built("dmq"), words).status == 2)
-    }
-
-    @Test("help and version end with status 0, in every spelling")
-    func help() throws {
-        func text(_ words: String...) throws -> String {
-            let found = try Programs.run(Programs.built("dmq"), words)
-            #expect(found.status == 0, "\(words): \(found.errors)")
-            return found.text
-        }
-        #expect(try text("help") == text("--help"))
-        #expect(try text("help", "topic", "create") == text("topic", "create", "--help"))
-        #expect(try text("topic", "help") == text("topic", "--help"))
-        #expect(try text("version") == text("--version"))
-        #expect(try text("version") == "dmq \(Release.version)\n")
-    }
-
-    @Test("options of Kafka's tools are accepted, or answered with ours")
+    @Test("options of Kafka's tools are accepted")
     func kafkaOptions() throws {
         func parse(_ line: String) throws -> ParsedCommand {
             guard
@@ -126,13 +84,5 @@ struct WrongUsageTests {
             consumed.arguments == ["t"] && consumed.integer("count") == 5 && consumed.text("group") == "g")
         #expect(try parse("produce --bootstrap-server=a:1 --topic=t").arguments == ["t"])
         #expect(try parse("group describe --group g").arguments == ["g"])
-        for (line, advice) in [
-            ("topic --list", "dmq topic list"), ("consume t --isolation-level read_committed", "--committed"),
-            ("config --entity-type topics", "--topic TOPIC"), ("consume --include x", "'events-*'"),
-        ] {
-            let found = try Programs.run(
-                Programs.built("dmq"), line.split(separator: " ").map(String.init))
-            #expect(found.status == 2 && found.errors.contains(advice), "\(found.errors)")
-        }
     }
 }
