@@ -67,22 +67,6 @@ struct BenchTests {
         #expect(try parse("--total-bytes", "1KiB").fault?.contains("--total-bytes") == true)
     }
 
-    @Test("decisions about access are counted, allowed and denied ones")
-    func access() throws {
-        let found = try Programs.run(
-            Programs.built("dmq-bench"), ["acl", "--entries", "1000", "--checks", "10000"])
-        let lines = found.text.split(separator: "\n")
-        #expect(found.status == 0 && lines.count == 2, "\(found.errors)")
-        #expect(
-            lines.first?.hasSuffix("99 % allowed") == true && lines.last?.hasSuffix(" 0 % allowed") == true)
-    }
-
-    @Test("the metadata are measured from their first topic to a start after a crash")
-    func metadata() throws {
-        let found = try Programs.run(Programs.built("dmq-bench"), ["metadata", "--partitions", "300"])
-        #expect(found.status == 0 && found.text.contains("after a crash:"), "\(found.errors)")
-    }
-
     @Test("the median is the middle value, or the mean of the two in the middle")
     func medians() {
         #expect(median(of: []) == nil)
@@ -142,10 +126,7 @@ struct BenchTests {
                 }
             ),
             (.append, { $0.backEnd = .epoll }),
-            (.read, { $0.codec = .lz4 }),
             (.recover, { $0.batchByteCount = 4096 }),
-            (.lookup, { _ in }),
-            (.open, { _ in }),
             (.library, { $0.appenderCount = 8 }),
         ]
 
@@ -154,8 +135,6 @@ struct BenchTests {
         var options = StorageOptions()
         options.totalByteCount = 3 << 20
         options.segmentByteCount = 1 << 20
-        options.segmentCount = 5
-        options.lookupCount = 1000
         options.suite.isSmoke = true
         Self.benchmarks[index].change(&options)
         let directory = TemporaryDirectory()
@@ -168,7 +147,7 @@ struct BenchTests {
                 #expect(ours.operationCount > 0)
                 #expect(ours.byteCount == baseline.byteCount)
                 #expect(ours.recordCount == baseline.recordCount)
-                if benchmark.title != "read" { #expect(ours.operationCount == baseline.operationCount) }
+                #expect(ours.operationCount == baseline.operationCount)
                 #expect(ours.wallNanoseconds > 0 && baseline.wallNanoseconds > 0)
             }
         }

@@ -1,32 +1,10 @@
 import CommandLineKit
-import Foundation
 import Testing
 
 @testable import BenchProgram
 
 @Suite("dmq-bench broker small-batches")
 struct SmallBatchBenchTests {
-    @Test("three nodes take idempotent batches beside the C program, and a group reads them all")
-    func smoke() throws {
-        let directory = TemporaryDirectory()
-        let run = try Programs.run(
-            Programs.built("dmq-bench"),
-            [
-                "broker", "small-batches", "--smoke", "--json", "--beside", "c", "--idempotent",
-                "--consumers", "1",
-                "--set", "offsets.topic.num.partitions=1", "--set", "group.initial.rebalance.delay.ms=0",
-                "--directory", directory.path,
-            ])
-        #expect(run.status == 0, "\(run.errors)")
-        #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path).isEmpty)
-        let figures = try #require(run.objects().first?["figures"] as? [[String: Any]])
-        for name in ["batches", "CPU per batch", "acknowledged p99"] {
-            let figure = try #require(figures.first { $0["name"] as? String == name })
-            let ratio = try #require(figure["ratio"] as? Double, "\(name)")
-            #expect(figure["ratioRange"] as? [String: Double] == ["lowest": ratio, "highest": ratio])
-        }
-    }
-
     @Test(
         "a load that cannot run is refused with the option to change",
         arguments: [

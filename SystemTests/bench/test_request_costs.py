@@ -1,0 +1,73 @@
+"""Limits on what a request costs the broker, as valgrind counts it. The limits are only to be lowered."""
+
+import json
+import sys
+
+import pytest
+
+from bench_runs import bench
+from harness import ROOT
+
+# Retains and releases of a request with one record in one partition.
+REFERENCE_LIMITS = {"produce": 270, "fetch": 330, "both": 650, "both, session": 665}
+# What an idle node allocates in a second. A slower machine has more of it in each request.
+TIMER_ALLOCATIONS = 30
+# The shared reference counts, and the shared locks and atomics, that are written for each batch.
+SHARED_WRITE_LIMITS = {
+    ("produce", "own lane"): (0.75, 1),
+    ("fetch", "own lane"): (0.75, 1),
+    ("produce", "both lanes"): (22, 1.5),
+    ("fetch", "both lanes"): (43, 1.5),
+}
+
+
+def checked_costs(system, options="", tail_allowance=0):
+    """Runs the benchmark, and checks its allocations. The allowance is for each small append."""
+    words = ["broker", "requests", "--smoke", "--json", "--directory", system.folder, *options.split()]
+    costs = [json.loads(line) for line in bench(system, *words).output.splitlines()]
+    assert len(costs) == 16
+    for cost in costs:
+        is_small, is_fetch = cost["batch"] == "1 record", cost["request"] == "fetch"
+        # The kernel may evict stored batches once they are synced, and loading them allocates.
+        if is_fetch and not is_small and "synced" in options:
+            continue
+        # Six large batches fill a buffer, and the next buffer has an object.
+        limit = 1.5 if not is_small and cost["partitions"] == 6 else 0.5
+        limit += TIMER_ALLOCATIONS * cost["nanoseconds"] / 1e9
+        if is_small and not is_fetch:
+            limit += tail_allowance * cost["partitions"]
+        assert cost["allocations"] <= limit, cost
+    return costs
+
+
+@pytest.mark.seconds(60)
+def test_requests_in_the_steady_state_allocate_nothing_and_count_few_references(system):
+    small = [one for one in checked_costs(system) if (one["batch"], one["partitions"]) == ("1 record", 1)]
+    assert [cost["request"] for cost in small] == list(REFERENCE_LIMITS)
+    for cost in small:
+        assert cost["references"] <= REFERENCE_LIMITS[cost["request"]], cost
+
+
+@pytest.mark.release
+@pytest.mark.seconds(90)
+def test_with_syncs_and_tails_only_the_buffers_of_tails_are_allocated(system):
+    """A tail takes a new buffer after each pause. One allocation for each append still exceeds the limit."""
+    checked_costs(system, "--durability synced", tail_allowance=0.25)
+
+
+@pytest.mark.release
+@pytest.mark.seconds(90)
+def test_requests_allocate_nothing_with_syncs_and_with_partitions_on_other_lanes(system):
+    checked_costs(system, "--durability synced --set dmq.lanes=2 --set dmq.tail.memory.bytes=0")
+
+
+@pytest.mark.seconds(40)
+def test_a_batch_that_stays_on_its_lane_writes_no_reference_count_or_lock_of_another_lane(system):
+    finished = system.run(sys.executable, "-B", ROOT / "tools/shared_writes/count.py", system.dmq)
+    assert finished.status == 0
+    counts = [json.loads(line) for line in finished.output.splitlines() if line.startswith("{")]
+    assert [(count["request"], count["partitions"]) for count in counts] == list(SHARED_WRITE_LIMITS)
+    for count, (references, locks) in zip(counts, SHARED_WRITE_LIMITS.values(), strict=True):
+        assert count["batchReferences"] <= references and count["batchLocksAndAtomics"] <= locks, count
+        # The inboxes are shared, so a count without them has missed the lanes.
+        assert count["partitions"] == "own lane" or count["requestLocksAndAtomics"] > 4, count
