@@ -2,11 +2,10 @@
 
 import json
 import os
-import threading
 
 import pytest
 
-from clusters import FIXED_LEADERS, NODES, Cluster, Quorum
+from clusters import FIXED_LEADERS, NODES, WITHOUT_BALANCER, Cluster, Quorum
 from commands import dmq
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -54,50 +53,42 @@ def test_commands_print_what_is_available_and_then_name_the_partitions_that_are_
     assert not lines and f"without a leader nothing can be copied of {names}" in errors
 
 
-class Producer(threading.Thread):
+class Producer:
     """Feeds `dmq produce` with the numbers from 0 for each of three partitions, through a named pipe."""
 
-    # The records that may lack an acknowledgement. With the small batches they fill five requests.
-    WINDOW = 600
-
     def __init__(self, cluster):
-        super().__init__(daemon=True)
+        self.cluster, self.count = cluster, 0
         system = cluster.system
-        self.pipe, self.count, self.ending = system.new_path("records"), 0, threading.Event()
-        os.mkfifo(self.pipe)
-        command = 'exec "$0" produce t --from-json --print --batch 256 --timeout 2m -b "$1" <"$2"'
-        self.process, self.log = system.start(
-            "produce", "sh", "-c", command, system.dmq, cluster.bootstrap, self.pipe
-        )
-        self.start()
+        path = system.new_path("records")
+        os.mkfifo(path)
+        # Small batches keep five requests in flight.
+        command = 'exec "$0" produce t --from-json --batch 256 --timeout 2m -b "$1" <"$2"'
+        self.process, _ = system.start("produce", "sh", "-c", command, system.dmq, cluster.bootstrap, path)
+        self.pipe = path.open("w")
 
-    def acknowledged(self):
-        return self.log.read_bytes().count(b"\n")
+    def send(self):
+        """Sends more than the pipe holds, so that the producer is at work when this returns."""
+        for number in range(self.count, self.count + 2000):
+            for partition in range(3):
+                print(json.dumps({"partition": partition, "value": str(number)}), file=self.pipe)
+        self.pipe.flush()
+        self.count += 2000
 
-    def run(self):
-        with self.pipe.open("w") as pipe:
-            while not self.ending.wait(0.02):
-                while 3 * self.count < self.acknowledged() + self.WINDOW and not self.ending.is_set():
-                    for number in range(self.count, self.count + 100):
-                        for partition in range(3):
-                            print(json.dumps({"partition": partition, "value": str(number)}), file=pipe)
-                    self.count += 100
-                    pipe.flush()
+    def await_commits(self):
+        def is_committed(partition):
+            path = f"/api/v1/storage/topics/t/partitions/{partition}?offset=0&limit=1"
+            return self.cluster.http(self.cluster.nodes[0], path)[1].get("highWatermark", 0) >= self.count
 
-    def await_progress(self):
-        """Waits for more than the window, so that each partition must have accepted records."""
-        goal = self.acknowledged() + 4 * self.WINDOW
-        wait_for("acknowledgements", lambda: self.acknowledged() >= goal)
+        wait_for(f"{self.count} records in each partition", lambda: all(map(is_committed, range(3))))
 
     def finish(self):
-        self.ending.set()
-        self.join()
+        self.pipe.close()
         assert self.process.wait(PATIENCE_SECONDS) == 0
 
 
 @pytest.mark.seconds(15)
 def test_produce_loses_repeats_and_reorders_nothing_while_brokers_are_killed_and_leaders_move(system):
-    cluster = Cluster(system)
+    cluster = Cluster(system, WITHOUT_BALANCER)
     cluster.catch_up()
     cluster.dmq("topic", "create", "t", "-p", 3, "-r", 3, "--config", "min.insync.replicas=2")
 
@@ -110,14 +101,18 @@ def test_produce_loses_repeats_and_reorders_nothing_while_brokers_are_killed_and
     assert sorted(one["replicas"][0] for one in cluster.partitions("t")) == list(NODES)
     producer = Producer(cluster)
     controller = json.loads(cluster.dmq("cluster", "quorum", "--json"))["leader"]
+    producer.send()
+    producer.await_commits()
     for node in (controller, controller % 3 + 1):
-        producer.await_progress()
+        producer.send()
         cluster.stop(node, kills=True)
-        producer.await_progress()
+        producer.send()
+        producer.await_commits()
         cluster.start(node)
         cluster.catch_up()
+        producer.send()
         wait_for("the preferred leaders", are_leaders_preferred)
-    producer.await_progress()
+    producer.send()
     producer.finish()
     for partition in range(3):
         read = dmq(system, f"consume t -p {partition} -e -b {cluster.bootstrap}")

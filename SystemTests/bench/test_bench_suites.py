@@ -71,8 +71,8 @@ def test_all_broker_benchmarks_have_figures_for_dmq_and_the_baseline(system):
     for result in results:
         figures = by_name(result)
         assert figures["resident memory"]["median"] > 1, result
-        for name in figures.keys() - {"delivered"}:
-            assert None not in (figures[name]["median"], figures[name]["baselineMedian"]), (name, result)
+        for figure in figures.values():
+            assert None not in (figure["median"], figure["baselineMedian"]), (result["benchmark"], figure)
 
 
 def test_idle_fetches_are_measured_with_and_without_a_session(system):

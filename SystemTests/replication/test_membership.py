@@ -67,7 +67,8 @@ def test_voters_are_changed_and_brokers_are_drained_and_unregistered_through_any
 
     assert "t-" in do(cluster, 3, "broker drain 2 --dry-run")
     assert "cordoned" not in do(cluster, 3, "broker list")
-    assert do(cluster, 3, "broker drain 2").startswith("broker 2 is cordoned and has no replicas\n")
+    drained = [line for line in do(cluster, 3, "broker drain 2").splitlines() if not line.startswith("dmq: ")]
+    assert drained == ["broker 2 is cordoned and has no replicas"]
     await_output(cluster, 3, "broker list", lambda output: "cordoned" in output)
     do(cluster, 3, "topic create u -p 6")
     leaders = [one["leader"] for one in json.loads(do(cluster, 3, "topic describe u --json"))["partitions"]]

@@ -20,7 +20,8 @@ def test_entries_that_are_added_at_one_node_hold_at_all(system):
     for node in NODES:
         dmq(system, f"acl add user-{node} read topic:t -b {cluster.addresses[node]}")
     cluster.catch_up()
-    for node, address in ((node, cluster.addresses[node]) for node in NODES):
+    for node in NODES:
+        address = cluster.addresses[node]
         assert len(dmq(system, f"acl list -b {address}").splitlines()) == 4
         dmq(system, f"acl check user-{node} read topic:t -b {address}")
         dmq(system, f"acl check user-{node} write topic:t -b {address}", status=1)
@@ -79,7 +80,9 @@ def test_nodes_log_in_as_a_new_user_after_a_start_of_all_and_none_joins_without_
     cluster.crash()
     first_sessions_end = time.monotonic() + SESSION_SECONDS
     run("produce events", "second", "other", b"hello\n")
-    cluster.launch(4, login("second", "guess") | {"process.roles": "broker"})
+    voters = cluster.settings_of(1)["controller.quorum.voters"]
+    broker = {"controller.quorum.voters": voters, "controller.quorum.bootstrap.servers": ""}
+    cluster.launch(4, login("second", "guess") | broker | {"process.roles": "broker"})
     wait_for("the refusal of node 4", lambda: "authentication failed" in cluster.log(4))
     assert "check user, password" in run("topic list", "second", "guess", status=1)
     wait_for("the end of the first sessions", lambda: time.monotonic() > first_sessions_end)

@@ -83,9 +83,15 @@ def test_each_node_has_what_others_have_acknowledged_and_the_groups_of_all_broke
     groups = [f"readers-{number}" for number in range(6)]
     for group in groups:
         cluster.dmq("group", "reset-offsets", group, "-t", "t0", "--to-earliest", "--execute")
-    for node in NODES:
+
+    def complete_list(node):
+        """A coordinator that is still loading counts as missing."""
         status, answer = get(node, "groups")
-        assert status == 200 and answer["missingBrokers"] == []
+        assert status == 200
+        return answer["missingBrokers"] == [] and answer
+
+    for node in NODES:
+        answer = wait_for("all coordinators", lambda node=node: complete_list(node))
         assert [one["groupId"] for one in answer["groups"]] == groups
         assert [get(node, f"groups/{group}")[0] for group in groups] == [200] * len(groups)
 
@@ -105,7 +111,10 @@ def test_questions_about_other_brokers_cause_no_rejections_and_show_a_full_direc
 
     cluster.launch(4, {"dmq.disk.reserve.bytes": 1 << 60})
     wait_for("health", lambda: "of broker 4 is full" in (text := cluster.health()) and "offline" not in text)
-    errors = [one["message"] for one in rest.get("overview")["problems"] if one["severity"] == "ERROR"]
+    errors = wait_for(
+        "the overview",
+        lambda: [one["message"] for one in rest.get("overview")["problems"] if one["severity"] == "ERROR"],
+    )
     assert [one.endswith("of broker 4 is full and accepts no records.") for one in errors] == [True], errors
 
 
