@@ -5,9 +5,10 @@ import sys
 
 import pytest
 
-from bench_runs import bench
 from harness import ROOT
 
+# Only ends what hangs. Under valgrind a busy machine needs more than the usual ten minutes.
+VALGRIND_SECONDS = 1800
 # Retains and releases of a request with one record in one partition.
 REFERENCE_LIMITS = {"produce": 270, "fetch": 330, "both": 650, "both, session": 665}
 # What an idle node allocates in a second. A slower machine has more of it in each request.
@@ -21,10 +22,16 @@ SHARED_WRITE_LIMITS = {
 }
 
 
+def objects_of(system, *command):
+    finished = system.run(*command, seconds=VALGRIND_SECONDS)
+    assert finished.status == 0
+    return [json.loads(line) for line in finished.output.splitlines() if line.startswith("{")]
+
+
 def checked_costs(system, options="", tail_allowance=0):
     """Runs the benchmark, and checks its allocations. The allowance is for each small append."""
     words = ["broker", "requests", "--smoke", "--json", "--directory", system.folder, *options.split()]
-    costs = [json.loads(line) for line in bench(system, *words).output.splitlines()]
+    costs = objects_of(system, system.dmq.with_name("dmq-bench"), *words)
     assert len(costs) == 16
     for cost in costs:
         is_small, is_fetch = cost["batch"] == "1 record", cost["request"] == "fetch"
@@ -61,11 +68,10 @@ def test_requests_allocate_nothing_with_syncs_and_with_partitions_on_other_lanes
     checked_costs(system, "--durability synced --set dmq.lanes=2 --set dmq.tail.memory.bytes=0")
 
 
-@pytest.mark.seconds(40)
+# On an overloaded machine, batches that cross lanes have shown twice as many shared writes.
+@pytest.mark.alone
 def test_a_batch_that_stays_on_its_lane_writes_no_reference_count_or_lock_of_another_lane(system):
-    finished = system.run(sys.executable, "-B", ROOT / "tools/shared_writes/count.py", system.dmq)
-    assert finished.status == 0
-    counts = [json.loads(line) for line in finished.output.splitlines() if line.startswith("{")]
+    counts = objects_of(system, sys.executable, "-B", ROOT / "tools/shared_writes/count.py", system.dmq)
     assert [(count["request"], count["partitions"]) for count in counts] == list(SHARED_WRITE_LIMITS)
     for count, (references, locks) in zip(counts, SHARED_WRITE_LIMITS.values(), strict=True):
         assert count["batchReferences"] <= references and count["batchLocksAndAtomics"] <= locks, count

@@ -49,7 +49,8 @@ def login(user, password):
     return {"listener.name.nodes.scram-sha-256.sasl.jaas.config": entry}
 
 
-@pytest.mark.seconds(15)
+# A stall of a second can delay the renewal of a session beyond its end.
+@pytest.mark.alone
 def test_nodes_log_in_as_a_new_user_after_a_start_of_all_and_none_joins_without_the_password(system):
     settings = {
         "listener.security.protocol.map": "NODES:SASL_PLAINTEXT",
