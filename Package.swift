@@ -613,7 +613,7 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
                 "LogStorage", "Settings", "DMQClient", "ClusterTools", "AdminCommands", "CommandSupport",
-                "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram", "SimulationKit",
+                "RecordCommands", "BenchProgram", "DMQProgram", "DumpLogProgram",
             ]),
         tests("LoadGeneratorTests", ["Base", "DMQClient", "LoadGenerator", "RecordFormat", "SystemIO"]),
         .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),

@@ -76,7 +76,7 @@ def select(files: Sequence[Path], graph: modules.Graph) -> Selection:
     suites = [
         suite
         for suite in everything().suites
-        if targets & modules.closure(graph, suite.targets)
+        if targets & modules.closure(graph, [suite.name])
         or _has_any(mentions, graph[suite.name].folder.rglob("*.swift"))
     ]
     system_tests = sorted(file for file in scripts if file.name.startswith("test_") and file.exists())

@@ -127,12 +127,12 @@ class Run:
 
     def _test_selection(self) -> None:
         """In each pair, the build uses the processor time that the other half leaves."""
-        suites, system_tests = self._runnable(self._selection.suites), self._selection.system_tests
+        suites, system_tests = self._selection.suites, self._selection.system_tests
         if not suites and not system_tests and not self._selection.swift_sources:
             return self._check()
         # No suite depends on the generator's program, which must compile too.
         products = [*(build.PROGRAMS + build.LIBRARIES if system_tests else ()), "dmq-schema"]
-        targets = [*(target for suite in suites for target in suite.targets), *products]
+        targets = [*(suite.name for suite in suites), *products]
 
         def check_and_install() -> None:
             self._check()
@@ -176,26 +176,18 @@ class Run:
             self._expect_matches([rf"^{suite.name}\." for suite in suites], tests)
             self._run_bundle(build.RELEASE, suites, tests)
 
-    def _runnable(self, suites: Sequence[Suite]) -> list[Suite]:
-        lacking = [suite for suite in suites if self._missing.intersection(suite.packages)]
-        for suite in lacking:
-            self.report.skip(suite.name)
-        return [suite for suite in suites if suite not in lacking]
-
     def _test_swift(self, chosen: build.Build, without: str | None = None) -> None:
         patterns: list[str] = self._arguments.patterns
         named = {suite for pattern in patterns for suite in suites_matching(pattern)}
         suites = [suite for suite in all_suites() if suite in named or (not patterns and suite is not TIDY)]
         if self._arguments.sanitize == "thread" and not patterns:
             suites = [suite for suite in suites if suite.has_threads]
-        if not patterns:
-            suites = self._runnable(suites)
         if suites == [TIDY]:
             chosen = build.TIDY
         with self.report.phase("install"):
             self._install(suites)
         with self.report.phase("build"):
-            targets = [target for suite in suites for target in suite.targets]
+            targets = [suite.name for suite in suites]
             if not chosen.make(self.report, targets, forbids_warnings=chosen is build.RELEASE):
                 return
         tests = [test for test in swift_tests.list_tests(chosen.bundle) if not without or without not in test]
@@ -220,7 +212,7 @@ class Run:
 
     def _install(self, suites: Sequence[Suite]) -> None:
         options = [] if any(suite.uses_libraries for suite in suites) else ["--without-libraries"]
-        self._require(["tools/install", *options, *{name for suite in suites for name in suite.packages}])
+        self._require(["tools/install", *options])
         if any(suite.uses_python for suite in suites):
             self._require(["tools/python-environment"])
 

@@ -14,11 +14,11 @@ _OPTIONAL: dict[str, tuple[tuple[str, ...], str]] = {
     "btrfs-progs": (("mkfs.btrfs",), "the journal's test on Btrfs"),
     "chromium": (("chromium",), "the tests of the web console"),
     "cppcheck": (("cppcheck",), "the linter of C"),
-    "curl": (("curl",), "CommandTests, and system tests that call curl"),
+    "curl": (("curl",), "system tests that call curl"),
     "e2fsprogs": (("mkfs.ext4",), "the tests on limited volumes"),
     "eslint": (("eslint", "node"), "the linter of JavaScript, and tests that call Node.js"),
     "iproute2": (("ip",), "the tests that cut network links"),
-    "kcat": (("kcat",), "CommandTests, and system tests that call kcat"),
+    "kcat": (("kcat",), "system tests that call kcat"),
     "krb5-admin-server": (("kadmin.local",), "the tests of Kerberos"),
     "krb5-kdc": (("kdb5_util", "krb5kdc"), "the tests of Kerberos"),
     "krb5-user": (("kinit",), "the tests of Kerberos"),
@@ -26,8 +26,7 @@ _OPTIONAL: dict[str, tuple[tuple[str, ...], str]] = {
     "openssl": (("openssl",), "system tests that call openssl"),
     "prometheus": (("prometheus", "promtool"), "the tests of dashboards and alerts"),
     "shellcheck": (("shellcheck",), "the linter of shell scripts"),
-    "sqlite3": (("sqlite3",), "CommandTests"),
-    "valgrind": (("valgrind",), "CommandTests, and the check for warnings in C"),
+    "valgrind": (("valgrind",), "the tests of the cost of requests, and the check for warnings in C"),
     "xfsprogs": (("mkfs.xfs",), "the tests on limited volumes"),
 }
 

@@ -5,8 +5,6 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-from build import PROGRAMS
-
 
 class Load(Enum):
     """How a suite spends its time, which decides how it is scheduled."""
@@ -25,19 +23,11 @@ class Suite:
     load: Load = Load.COMPUTES
     # Whether it links the C libraries of tools/install.
     uses_libraries: bool = True
-    # Further packages of tools/install.
-    packages: tuple[str, ...] = ()
     # Whether it runs other implementations from tools/python-environment.
     uses_python: bool = False
     # Whether the thread sanitizer has work. Under it simulations would take hours, and fuzzers would pass
     # their limit of memory.
     has_threads: bool = True
-    # The programs that it starts from the folder of its bundle.
-    programs: tuple[str, ...] = ()
-
-    @property
-    def targets(self) -> tuple[str, ...]:
-        return (self.name, *self.programs)
 
 
 TIDY = Suite("TidyTests", uses_libraries=False)
@@ -48,7 +38,7 @@ _SPECIAL = [
     Suite("SimulationTests", Load.SIMULATES, has_threads=False),
     Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False, has_threads=False),
     Suite("RaftControllerTests"),
-    Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind"), programs=PROGRAMS),
+    Suite("CommandTests", Load.WAITS),
     Suite("DMQClientTests", Load.WAITS, uses_python=True),
     Suite("DMQLogTests", Load.WAITS),
     Suite("BrokerTests", Load.WAITS),

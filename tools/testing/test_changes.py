@@ -20,7 +20,7 @@ class SelectionTests(unittest.TestCase):
         found = selected("Sources/Services/BrokerQueues/Deleted.swift")
         self.assertLessEqual({"BrokerTests", "ClusterTests", "CommandTests", "SystemTests"}, found)
         self.assertNotIn("LogStorageTests", found)
-        self.assertIn("CommandTests", selected("Sources/Programs/dmq-bench/main.swift"))
+        self.assertIn("SystemTests", selected("Sources/Programs/dmq-bench/main.swift"))
         self.assertIn("RecordFormatTests", selected("Sources/CLibraries/CLZ4/module.modulemap"))
 
     def test_a_test_selects_only_its_suite_or_file(self):

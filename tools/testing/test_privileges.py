@@ -5,7 +5,6 @@ import unittest
 from pathlib import Path
 
 from privileges import Limits
-from suites import all_suites
 
 
 class LimitTests(unittest.TestCase):
@@ -27,6 +26,5 @@ class LimitTests(unittest.TestCase):
     def test_each_package_of_the_tests_is_known_as_optional(self):
         script = (Path(__file__).parents[1] / "system-tests").read_text()
         names = set(" ".join(re.findall(r"packages\+?=\((.*?)\)", script)).split())
-        names.update(name for suite in all_suites() for name in suite.packages)
         # The Swift toolchain brings clang, so it is never missing.
         self.assertEqual(Limits(frozenset(names), has_namespaces=True).essential, ["clang"])
