@@ -7,7 +7,7 @@ import pytest
 from kafka.record.memory_records import MemoryRecordsBuilder
 from kio.schema.errors import ErrorCode
 
-from clusters import WITHOUT_BALANCER, Cluster, http
+from clusters import FIXED_LEADERS, Cluster, http
 from harness import AUTHORIZER, Broker
 from scripts.ports import free_port
 from scripts.waiting import wait_for
@@ -27,7 +27,7 @@ def address(system):
 
 def with_separate_controller(system, of_controller, of_brokers):
     """Node 1 is the controller, and nodes 2 and 3 are brokers."""
-    cluster = Cluster(system, WITHOUT_BALANCER, voters=1, starts=False)
+    cluster = Cluster(system, FIXED_LEADERS, voters=1, starts=False)
     cluster.launch(1, {"process.roles": "controller", **of_controller})
     cluster.settings |= {"process.roles": "broker", **of_brokers}
     cluster.start(2, 3)

@@ -11,10 +11,11 @@ import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
-from clusters import ALONE, NODES, WITHOUT_BALANCER, Cluster
+from clusters import ALONE, FIXED_LEADERS, NODES, Cluster
 from harness import AUTHORIZER, ROOT, SECURED, suspend
 from health_reports import finding, gone
 from kafka_installation import KafkaInstallation
+from leaders import WITHOUT_DEMOTIONS
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
@@ -42,7 +43,7 @@ def leader_of(cluster):
 
 @pytest.mark.seconds(15)
 def test_can_stop_follows_a_rolling_restart(system):
-    cluster = whole(system)
+    cluster = whole(system, WITHOUT_DEMOTIONS)
     cluster.dmq("topic", "create", "events", "-p", 3)
     eventually(lambda: can_stop(cluster, 1) == (0, []))
     assert can_stop(cluster, 1, 2) == (1, ["no-majority", "no-writes"])
@@ -84,7 +85,7 @@ def test_a_node_that_hangs_counts_as_stopped(system):
 
 
 def test_a_further_node_does_not_stop_with_the_only_voter(system):
-    cluster = Cluster(system, WITHOUT_BALANCER, voters=1)
+    cluster = Cluster(system, FIXED_LEADERS, voters=1)
     cluster.start(2)
     assert can_stop(cluster, 1, "--allow-unavoidable") == (0, ["no-majority"])
     assert can_stop(cluster, 1, 2, "--allow-unavoidable") == (1, ["no-majority"])
@@ -168,7 +169,7 @@ def test_a_mistyped_voter_stays_and_the_dead_one_goes(system):
 
 @pytest.mark.seconds(10)
 def test_fragile_topics_and_brokers_are_refused_or_named(system):
-    cluster = whole(system, WITHOUT_BALANCER)
+    cluster = whole(system, FIXED_LEADERS)
 
     def dmq(line, status=0):
         return cluster.dmq(*line.split(), status=status)

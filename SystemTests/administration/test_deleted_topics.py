@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import Cluster
+from clusters import FIXED_LEADERS, Cluster
 from harness import BROKER_SECONDS, SECURED
 from mirror_sites import Site, restart_with
 from queue_commands import SMALL, Queue
@@ -101,7 +101,7 @@ def test_a_deleted_topic_outlasts_failovers_and_a_new_disk_until_its_time_ends(s
     # The command waits for a late node only briefly.
     cluster.catch_up()
     assert queue.drain() == "cd"
-    assert len(cluster.partitions("jobs")[0]["isr"]) == 3
+    eventually(lambda: len(cluster.partitions("jobs")[0]["isr"]) == 3)
 
     cluster.dmq("topic", "alter", "jobs", "-c", "dmq.delete.grace.ms=1s")
     cluster.dmq("topic", "delete", "jobs")
@@ -191,7 +191,7 @@ def test_the_oldest_deleted_topic_gives_way_before_an_append_is_refused(system, 
 
 @pytest.mark.seconds(15)
 def test_replicas_keep_their_roles_while_a_deleted_topic_gives_way(system):
-    cluster = Cluster(system, {**GRACE, "dmq.disk.reserve.bytes": "4MiB"}, starts=False)
+    cluster = Cluster(system, {**GRACE, **FIXED_LEADERS, "dmq.disk.reserve.bytes": "4MiB"}, starts=False)
     with tmpfs(system, 96) as second, tmpfs(system, 96) as third:
         cluster.launch(1)
         cluster.launch(2, {"log.dirs": second / "data"})
@@ -211,7 +211,7 @@ def test_replicas_keep_their_roles_while_a_deleted_topic_gives_way(system):
 @pytest.mark.seconds(15)
 @pytest.mark.parametrize("reserve", ["32MiB", pytest.param("0", marks=pytest.mark.release)])
 def test_a_follower_leaves_room_for_commits_while_a_deleted_topic_gives_way(system, reserve):
-    cluster = Cluster(system, {**GRACE, "dmq.disk.reserve.bytes": reserve}, voters=1)
+    cluster = Cluster(system, {**GRACE, **FIXED_LEADERS, "dmq.disk.reserve.bytes": reserve}, voters=1)
     with tmpfs(system, 192) as folder, ThreadPoolExecutor() as pool:
         cluster.launch(2, {"log.dirs": folder / "data"})
         eventually(lambda: cluster.is_ready(2))

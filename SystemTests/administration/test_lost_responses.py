@@ -9,6 +9,7 @@ import pytest
 
 from clusters import NODES, Cluster
 from harness import suspend
+from leaders import WITHOUT_DEMOTIONS
 from relays import METADATA, Relay
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
@@ -46,7 +47,7 @@ def relay():
 def cluster(system, relay):
     # Another controller would get requests past the relay, so a stall must cause no election.
     settings = {"num.partitions": 1, "controller.quorum.fetch.timeout.ms": 30_000}
-    nodes = Cluster(system, settings, voters=1, starts=False)
+    nodes = Cluster(system, settings | WITHOUT_DEMOTIONS, voters=1, starts=False)
     nodes.start_behind(relay, 1)
     return nodes
 
@@ -126,7 +127,8 @@ def test_an_import_creates_its_topic_and_adds_partitions(system, cluster, relay)
 
 @pytest.mark.seconds(5)
 def test_a_voter_is_replaced_while_another_stalls(system):
-    cluster = Cluster(system)
+    # A demoted broker would take no replicas.
+    cluster = Cluster(system, WITHOUT_DEMOTIONS)
     cluster.start(4)
     leader = json.loads(cluster.dmq("cluster", "quorum", "--json"))["leader"]
     old, stalled = set(NODES) - {leader}

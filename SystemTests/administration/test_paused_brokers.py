@@ -7,6 +7,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import WITHOUT_BALANCER, Cluster
 from harness import suspend
+from leaders import partition_leader
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
@@ -21,7 +22,7 @@ def test_commands_follow_a_paused_leader_and_coordinator(system):
     cluster = Cluster(system, SETTINGS)
     cluster.dmq("topic", "create", "first", "-p", 1, "-r", 3)
     cluster.dmq("consume", "first", "--group", "readers", "--exit")
-    victim = cluster.partitions("__consumer_offsets")[0]["leader"]
+    victim = partition_leader(cluster, "__consumer_offsets")
     others = [node for node in cluster.nodes if node != victim]
     admin = AdminClient(cluster.client_settings)
     topics = [NewTopic(name, 1, replica_assignment=[[victim, *others]]) for name in ("events", "trimmed")]

@@ -10,6 +10,7 @@ from clusters import NODES, EncryptedCluster
 from damaged_logs import segments
 from delayed_store import DelayedStore, Fault
 from health_reports import told
+from leaders import WITHOUT_DEMOTIONS
 from object_stores import error
 from racks import (
     DOWNLOADED,
@@ -83,7 +84,7 @@ def test_a_slow_upload_or_download_gets_a_second_attempt(system, mock_store, set
 
     # The time-out is long, so that a stall of the machine does not reach it.
     patient = {"replica.lag.time.max.ms": 60_000, "dmq.replica.bucket.timeout.ms": 6000}
-    cluster = RackCluster(system, settings | patient)
+    cluster = RackCluster(system, settings | patient | WITHOUT_DEMOTIONS)
     cluster.create("events", THROUGH_BUCKET)
     slots, held, end = {}, [], threading.Event()
     mock_store.intercept = hold_one
@@ -102,7 +103,13 @@ def test_a_slow_upload_or_download_gets_a_second_attempt(system, mock_store, set
 
 
 def test_many_requests_may_wait_and_health_names_producers_that_fall_behind(system, store, settings):
-    cluster = RackCluster(system, settings | {"queued.max.requests": 6})
+    def keeps_up():
+        """It catches up after a stall. A producer that is held back falls further and further behind."""
+        count = unlimited.count
+        unlimited.advance()
+        return unlimited.count - count < 4 * unlimited.rate
+
+    cluster = RackCluster(system, settings | WITHOUT_DEMOTIONS | {"queued.max.requests": 6})
     store.delay_seconds = 0.1
     for topic, config in {"events": THROUGH_BUCKET, "direct": {}}.items():
         cluster.create(topic, LEADERS_IN_FIRST_RACK | config)
@@ -115,9 +122,7 @@ def test_many_requests_may_wait_and_health_names_producers_that_fall_behind(syst
         cluster.writer("direct", 60, single | {"client.id": "direct"}),
     ):
         wait_for("a few seconds of records", lambda: unlimited.count > 3 * unlimited.rate)
-        count = unlimited.count
-        unlimited.advance()
-        assert unlimited.count - count < 4 * unlimited.rate, "the producer is four seconds behind"
+        wait_for("a producer that is less than four seconds behind", keeps_up)
         named = str(told(cluster, "producers-held-back", '"limited" at 127.0.0.1'))
         assert '"free"' not in named and '"direct"' not in named
         cluster.dmq("config", "set", "--topic", "events", f"{SWITCH}=false")
@@ -212,10 +217,9 @@ def test_transactions_a_queue_and_compaction_work_with_tls_and_logins(system, se
     cluster.stop_and_compare("jobs")
 
 
-# A stall would cause an election, which may lose records with acks=1.
-@pytest.mark.alone
 def test_a_rolling_restart_loses_nothing_with_acks_1_or_all(system, store, settings):
-    cluster = RackCluster(system, settings | {"controlled.shutdown.enable": "true"})
+    # A demotion would cause an election, which may lose records with acks=1.
+    cluster = RackCluster(system, settings | WITHOUT_DEMOTIONS | {"controlled.shutdown.enable": "true"})
     # A leader that stops has then acknowledged records that no follower has.
     store.delay_seconds = 0.1
     for topic in ["all", "one"]:

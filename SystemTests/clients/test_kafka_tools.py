@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from clusters import SMALL_NODES, Cluster
+from clusters import FIXED_LEADERS, SMALL_NODES, Cluster
 from harness import SECURED, make_certificates, stores
 from relays import Relay
 from scripts.ports import free_port
@@ -292,7 +292,7 @@ def test_a_new_user_gets_and_loses_access_over_tls(system):
 
 
 def test_three_nodes_and_a_stopped_one_are_reported(system):
-    cluster = Cluster(system)
+    cluster = Cluster(system, FIXED_LEADERS)
     kafka = Tools(system, cluster.bootstrap)
     assert system.run(system.dmq, "cub", "kafka-ready", "-b", cluster.bootstrap, 3, 60).status == 0
     kafka("topics --create --topic a --replica-assignment 1:2:3 --config min.insync.replicas=2")

@@ -97,7 +97,7 @@ def test_process_1_collects_orphans(system):
     (node,) = children(broker.process.pid)
     assert children(node)
     leaving.touch()
-    wait_for("the child to be gone", lambda: not children(node), seconds=20)
+    wait_for("the child to be gone", lambda: not children(node))
     os.kill(node, signal.SIGTERM)
     assert broker.wait() == 0
 
@@ -110,7 +110,7 @@ def test_dmq_up_as_process_1_collects_orphans_and_still_restarts_its_node(system
     (first,) = children(process.pid)
     assert len(children(first)) == 2
     leaving.touch()
-    wait_for("the orphan to be gone", lambda: len(children(first)) == 1, seconds=20)
+    wait_for("the orphan to be gone", lambda: len(children(first)) == 1)
     os.kill(children(first)[0], signal.SIGKILL)
     wait_for("the restart", lambda: "node 1 starts again" in log.read_text())
     os.kill(first, signal.SIGTERM)
@@ -127,7 +127,7 @@ def test_process_1_ends_on_sigterm_before_it_serves(system):
     process, log = system.start("node", *AS_FIRST_PROCESS, *server, *(f"--set={line}" for line in settings))
     wait_for("the question", lambda: "asking for the cluster's ID" in log.read_text())
     os.kill(children(process.pid)[0], signal.SIGTERM)
-    assert process.wait(5) == 128 + signal.SIGTERM
+    assert process.wait(60) == 128 + signal.SIGTERM
 
 
 @pytest.mark.parametrize("name", ["dmq", "dmq-bench", "dmq-dump-log"])

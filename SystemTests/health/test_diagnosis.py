@@ -7,10 +7,11 @@ from functools import partial
 
 import pytest
 
-from clusters import Cluster, http
+from clusters import FIXED_LEADERS, Cluster, http
 from damaged_logs import flip
 from harness import suspend
 from health_reports import wait_until_gone
+from leaders import quorum_leader
 from mirror_sites import Site
 from relays import LIST_GROUPS, SCRUB, Relay
 from runbook_entries import Address, following
@@ -84,9 +85,7 @@ def test_every_fault_of_chaos_has_a_case(system):
 def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
     directory = system.new_path("cluster")
     up, addresses = start_local_cluster(system, directory)
-    leader = wait_for(
-        "a leader", lambda: max(http(addresses[1], "/api/v1/raft/status")[1].get("leaderId", 0), 0)
-    )
+    leader = quorum_leader(addresses[1])
     node = leader % 3 + 1 if fault == "kill {node}" else leader
     peer, witness = sorted(set(addresses) - {node})
     names = {"node": node, "peer": peer, "others": f"{peer}, {witness}"}
@@ -125,8 +124,6 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
     cluster.dmq("queue", "create", "events", "-p", 6)
     cluster.fill(60)
     cluster.dmq("consume", "events", "--share", "events", "--exit")
-    leader = cluster.http(1, "/api/v1/raft/status")[1]["leaderId"]
-    node = 2 if leader == 3 else 3
     log = max(cluster.data(1).glob("events-*/*.log"), key=lambda file: file.stat().st_size)
     for copy in cluster.folder.glob(f"*/{log.parent.name}/{log.name}"):
         flip(copy, 100)
@@ -137,6 +134,7 @@ def test_a_short_time_out_neither_blames_a_healthy_broker_nor_hides_damage(syste
         report = system.run(system.dmq, "cluster", "health", "--timeout", "3s", "-b", cluster.addresses[1])
         return "ListGroups" not in report.output and "cannot repair damaged records" in report.output
 
+    node = 2 if quorum_leader(cluster.addresses[1]) == 3 else 3
     suspend(cluster.running[node])
     try:
         wait_for("the damage, without a complaint about groups", is_reported)
@@ -170,9 +168,11 @@ def voter_states(cluster):
 
 @pytest.mark.seconds(20)
 def test_one_broker_down_is_one_problem_and_two_are_no_majority(system):
-    cluster = Cluster(system)
+    # A demotion would be a second problem.
+    cluster = Cluster(system, FIXED_LEADERS)
     wait_for("three brokers", lambda: "all is well: 3 brokers" in cluster.health())
     cluster.dmq("topic", "create", "events", "-p", "20", "-r", "3")
+    cluster.catch_up()
     assert "would vote no more" in cluster.dmq("cluster", "remove-controller", "3", "--dry-run")
     cluster.stop(3)
     wait_for("the voter's state", lambda: voter_states(cluster).get(3) == "UNREACHABLE")

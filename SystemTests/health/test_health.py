@@ -15,6 +15,7 @@ from clusters import Cluster
 from commands import dmq
 from harness import SCRIPTS, SECURED, SECURED_NODES, suspend
 from health_reports import codes, gone, report, told
+from leaders import WITHOUT_DEMOTIONS
 from rest_client import Rest, basic
 from scripts.waiting import wait_for
 
@@ -99,7 +100,7 @@ def test_a_scrape_by_a_user_with_few_rights_is_examined_without_a_denial(system)
 
 @pytest.mark.seconds(10)
 def test_topics_that_the_user_may_not_describe_cannot_fail_unnoticed(system):
-    settings = {**SECURED_NODES, "min.insync.replicas": 1}
+    settings = {**SECURED_NODES, **WITHOUT_DEMOTIONS, "min.insync.replicas": 1}
     cluster = Cluster(system, settings, voters=1, listener="CLIENTS")
     cluster.start(2)
 
@@ -144,7 +145,7 @@ def test_the_clock_of_the_caller_changes_nothing(system):
 @pytest.mark.seconds(12)
 def test_a_long_time_out_of_the_quorum_raises_no_alarm(system):
     names = ("controller.quorum.fetch.timeout.ms", "controller.quorum.request.timeout.ms")
-    cluster = Cluster(system, dict.fromkeys(names, 20_000))
+    cluster = Cluster(system, dict.fromkeys(names, 20_000) | WITHOUT_DEMOTIONS)
     await_well(cluster)
     # A fetch that waited for two fifths of the time-out would look silent from the fifth second on.
     time.sleep(6)
@@ -153,7 +154,7 @@ def test_a_long_time_out_of_the_quorum_raises_no_alarm(system):
 
 @pytest.mark.seconds(10)
 def test_layouts_that_survive_no_failure_and_lasting_restrictions_get_advice(system):
-    cluster = Cluster(system, voters=1)
+    cluster = Cluster(system, WITHOUT_DEMOTIONS, voters=1)
     cluster.start(2, 3)
     await_well(cluster)
     told(cluster, "one-voter", "3 brokers")

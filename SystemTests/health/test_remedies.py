@@ -11,11 +11,12 @@ from clusters import ALONE, WITHOUT_BALANCER, Cluster
 from damaged_logs import create
 from harness import SECURED, suspend
 from health_reports import codes, findings, gone, printed, told
+from leaders import WITHOUT_DEMOTIONS
 from runbook_entries import Address, following
 from scripts.ports import free_port
 from scripts.waiting import eventually
 
-IMPATIENT = {"dmq.balancer.delay.ms": 200, "dmq.broker.probation.ms": 1000}
+IMPATIENT = {"dmq.balancer.delay.ms": 200, "dmq.broker.probation.ms": 1000, **WITHOUT_DEMOTIONS}
 
 
 def wait_until_whole(cluster):

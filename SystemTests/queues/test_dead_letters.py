@@ -11,7 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
+from leaders import partition_leader
 from mirror_sites import Site
 from queue_commands import SMALL, Queue
 from queue_jobs import Jobs
@@ -189,7 +190,7 @@ def test_a_redrive_that_is_stopped_stores_its_progress_and_gives_up_its_turn(sys
 
 @pytest.mark.seconds(10)
 def test_each_node_settles_letters_and_a_new_leader_keeps_them_and_their_reasons(system):
-    cluster = Cluster(system, WITHOUT_BALANCER | SMALL)
+    cluster = Cluster(system, FIXED_LEADERS | SMALL)
     cluster.dmq("topic", "create", "dlq.jobs", "-p", 3, "-r", 3, "-c", f"{TAKES_LETTERS}=true")
     cluster.dmq("queue", "create", "jobs", "-p", 3, "-r", 3)
     cluster.catch_up()
@@ -207,12 +208,13 @@ def test_each_node_settles_letters_and_a_new_leader_keeps_them_and_their_reasons
     jobs.send("late")
     body = {"reject": [job["receipt"] for job in jobs.take(1)], "cause": "no such customer"}
     assert jobs.rest.post("queues/jobs/acknowledge", body)["count"] == 1
-    leader = cluster.partitions("jobs")[0]["leader"]
+    leader = partition_leader(cluster, "jobs")
     cluster.stop(leader)
     others = [cluster.addresses[node] for node in cluster.nodes if node != leader]
     site = Queue(system, others[0])
     site.dmq(f"config set --topic dlq.jobs {TAKES_LETTERS}=true")
-    eventually(lambda: Jobs(others[0]).describe()["records"]["deadLetters"] == 7)
+    jobs = Jobs(others[0])
+    eventually(lambda: jobs.describe()["records"]["deadLetters"] == 7)
     letters = site.json("queue dead-letters jobs")
     assert {letter["value"]: letter.get("cause") for letter in letters} == {
         "a": None,

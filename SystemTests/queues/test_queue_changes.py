@@ -5,7 +5,7 @@ import json
 import pytest
 from confluent_kafka import Producer
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, Cluster
 from mirror_sites import Site
 from queue_jobs import Jobs
 from runbook_entries import Address, following
@@ -84,8 +84,9 @@ def test_a_purge_works_under_a_worker_and_leaves_other_groups_alone(system):
 
 @pytest.mark.seconds(10)
 def test_a_queue_is_cut_back_with_its_log(system):
-    cluster = Cluster(system, WITHOUT_BALANCER | ONE_COORDINATOR)
+    cluster = Cluster(system, FIXED_LEADERS | ONE_COORDINATOR)
     cluster.dmq("topic", "create", "jobs", "-c", "min.insync.replicas=1")
+    cluster.catch_up()
     done, stuck = (Jobs(cluster.addresses[3], name) for name in ("done", "stuck"))
     done.rest.post("metadata/reassignments", {"topic": "jobs", "partition": 0, "replicas": [1, 2]})
     eventually(lambda: cluster.partitions("jobs")[0]["replicas"] == [1, 2])

@@ -10,6 +10,7 @@ import pytest
 
 from clusters import Cluster
 from harness import SECURED_NODES
+from leaders import WITHOUT_DEMOTIONS
 from queue_commands import SMALL, Queue, values
 from rest_client import TIMEOUT_SECONDS, basic
 from scripts.waiting import eventually
@@ -165,7 +166,7 @@ def wait_for_brokers(queue):
 
 
 def test_any_node_serves_workers_with_their_own_permissions(system):
-    cluster = Cluster(system, SECURED_NODES, defaults=SMALL, listener="CLIENTS")
+    cluster = Cluster(system, SECURED_NODES | WITHOUT_DEMOTIONS, defaults=SMALL, listener="CLIENTS")
     admin = Queue(system, cluster.addresses[1], basic("admin"))
     wait_for_brokers(admin)
     admin.rest.create_topic("jobs")
@@ -198,7 +199,7 @@ def test_any_node_serves_workers_with_their_own_permissions(system):
 
 
 def test_workers_read_all_leaders_and_outlast_one(system):
-    cluster = Cluster(system, defaults=SMALL)
+    cluster = Cluster(system, WITHOUT_DEMOTIONS, defaults=SMALL)
     queue = Queue(system, cluster.addresses[1])
     wait_for_brokers(queue)
     queue.create(partitions=3, replicationFactor=3)

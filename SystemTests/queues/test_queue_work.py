@@ -11,6 +11,7 @@ import pytest
 
 from clusters import Cluster, http
 from harness import SECURED, System
+from leaders import WITHOUT_DEMOTIONS, partition_leader
 from queue_commands import Queue
 from rest_client import basic
 from scripts.waiting import PATIENCE_SECONDS, eventually
@@ -248,7 +249,8 @@ def test_a_killed_worker_loses_no_job_and_leaves_no_process(create):
 
 @pytest.mark.seconds(15)
 def test_no_job_is_lost_when_a_worker_and_a_broker_are_killed(system):
-    cluster = Cluster(system, SHORT_LOCKS)
+    # A new leader would release the jobs that are in flight.
+    cluster = Cluster(system, SHORT_LOCKS | WITHOUT_DEMOTIONS)
     queue = ShellQueue(system, cluster.bootstrap, "jobs", "-p", 3, "-r", 3, "--attempts", 10, "--lock", "1h")
     jobs = [f"job{number}" for number in range(60)]
     script = "hold; echo $job >> done"
@@ -260,7 +262,7 @@ def test_no_job_is_lost_when_a_worker_and_a_broker_are_killed(system):
     victim, _ = queue.start(script, "-j", 4)
     processes = queue.held(6)
     assert queue.count("inFlight") == 6
-    cluster.stop(cluster.partitions("jobs")[0]["leader"], kills=True)
+    cluster.stop(partition_leader(cluster, "jobs"), kills=True)
     victim.kill()
     eventually(lambda: have_ended(processes))
     queue.open()

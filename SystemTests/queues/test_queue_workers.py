@@ -10,7 +10,7 @@ from urllib.request import urlopen
 import pytest
 from confluent_kafka import Producer
 
-from clusters import Cluster
+from clusters import FIXED_LEADERS, Cluster
 from harness import ROOT
 from mirror_sites import Site
 from queue_jobs import Jobs
@@ -28,11 +28,13 @@ def run(job):
     return True
 """
 FOR_EVER = 3600
+# A new leader would deliver the jobs again that are in flight.
+SETTINGS = {**FIXED_LEADERS, "share.coordinator.state.topic.num.partitions": 1}
 
 
 class Workers:
     def __init__(self, system, count, partitions, is_created=True):
-        cluster = Cluster(system, {"share.coordinator.state.topic.num.partitions": 3})
+        cluster = Cluster(system, SETTINGS | {"share.coordinator.state.topic.num.partitions": 3})
         cluster.dmq("queue" if is_created else "topic", "create", "jobs", "-p", partitions)
         self.jobs = Jobs(cluster.addresses[1])
         self.jobs.begin()
@@ -63,7 +65,7 @@ class Workers:
         eventually(lambda: self.jobs.count("waiting") + self.jobs.count("inFlight") == 0)
 
 
-@pytest.mark.alone
+@pytest.mark.seconds(15)
 @pytest.mark.parametrize(("count", "partitions"), [(4, 12), (8, 3)])
 @pytest.mark.lanes(1)
 def test_a_burst_of_uneven_jobs_is_shared_and_each_runs_once(system, count, partitions):
@@ -94,7 +96,7 @@ def test_no_job_waits_behind_a_slow_or_killed_worker(system):
 
 @pytest.mark.seconds(25)
 def test_rest_workers_get_through_a_burst_a_slow_job_and_a_kill(system):
-    cluster = Cluster(system, {"share.coordinator.state.topic.num.partitions": 1})
+    cluster = Cluster(system, SETTINGS)
     cluster.dmq("queue", "create", "jobs", "-p", 3, "--lock", "15s", "--backoff", "100ms")
     jobs, burst = Jobs(cluster.addresses[1]), ["slow", *(f"job{number}" for number in range(60))]
     page = (ROOT / "docs/reference/queues.md").read_text()
@@ -119,7 +121,7 @@ def test_rest_workers_get_through_a_burst_a_slow_job_and_a_kill(system):
 
 @pytest.mark.seconds(10)
 def test_librdkafka_is_not_held_by_a_broker_without_jobs(system):
-    cluster = Cluster(system, {"share.coordinator.state.topic.num.partitions": 1})
+    cluster = Cluster(system, SETTINGS)
     queue = Queue("jobs", {"bootstrap.servers": cluster.bootstrap})
     queue.create({}, {}, 3)
     # With the whole wait at each empty broker, the member would run out of patience.

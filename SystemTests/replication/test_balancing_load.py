@@ -12,6 +12,7 @@ import pytest
 
 from clusters import Cluster, http
 from harness import AUTHORIZER, PLAIN_ADMIN
+from leaders import WITHOUT_DEMOTIONS
 from scripts.ports import free_port
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from volumes import tmpfs
@@ -20,8 +21,9 @@ MIB = 1 << 20
 QUICK = {
     "dmq.balancer.delay.ms": 200,
     "dmq.balancer.load.window.ms": 2000,
-    # A demotion on a busy machine holds moves up until the probation ends.
+    # A broker whose disk was slow on a busy machine holds moves up until its probation ends.
     "dmq.broker.probation.ms": 1000,
+    **WITHOUT_DEMOTIONS,
 }
 
 

@@ -6,18 +6,20 @@ import re
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from harness import suspend
+from leaders import WITHOUT_DEMOTIONS, partition_leader
 from mirror_sites import Site
 from queue_jobs import Jobs
 from relays import METADATA, Relay
 from rest_client import Rest
 from scripts.frames import request
 from scripts.ports import free_port
-from scripts.waiting import eventually
+from scripts.waiting import SHORT_PAUSE, eventually, wait_for
 
 NOT_CONTROLLER = 41
 BROKER_REGISTRATION, UNREGISTER_BROKER = 62, 64
@@ -54,7 +56,7 @@ def test_slow_disks_on_all_nodes_keep_the_leaders_spread_and_elect_a_controller(
 @pytest.mark.seconds(15)
 @pytest.mark.parametrize("release", ["cluster balance --release", "broker uncordon 3"])
 def test_a_broker_that_is_emptied_by_hand_stays_empty_until_it_is_released(system, release):
-    cluster = Cluster(system)
+    cluster = Cluster(system, WITHOUT_DEMOTIONS)
     cluster.dmq("topic", "create", "events", "-p", 12, "-r", 1)
     # The command waits only 2 s for a broker that lags, and without the topic nothing would be moved.
     cluster.catch_up()
@@ -105,7 +107,7 @@ def test_the_group_version_is_stored_and_accepted(system):
 @pytest.mark.seconds(10)
 @pytest.mark.parametrize(("replicas", "target"), [([1, 2], [1, 3]), ([1, 2, 3], [1, 2, 3])])
 def test_a_move_and_an_absent_broker_do_not_change_the_replicas_of_a_backup(system, replicas, target):
-    cluster, folder = Cluster(system, WITHOUT_BALANCER), system.new_path("backup")
+    cluster, folder = Cluster(system, FIXED_LEADERS), system.new_path("backup")
     cluster.dmq("topic", "create", "events")
     move(cluster, replicas)
     eventually(lambda: cluster.partitions("events")[0]["replicas"] == replicas)
@@ -173,7 +175,7 @@ def test_a_kafka_broker_that_joins_a_cluster_of_dmq_gets_no_setting_that_it_cann
 
 @pytest.mark.seconds(10)
 def test_a_trim_is_stored_on_every_replica_when_it_is_confirmed(system):
-    cluster = Cluster(system)
+    cluster = Cluster(system, FIXED_LEADERS)
     cluster.dmq("topic", "create", "events", "-p", 1)
     Jobs(cluster.addresses[1], topic="events").send("a", "b")
     eventually(lambda: len(cluster.partitions("events")[0]["isr"]) == 3)
@@ -184,15 +186,19 @@ def test_a_trim_is_stored_on_every_replica_when_it_is_confirmed(system):
 
 @pytest.mark.seconds(20)
 def test_a_drain_is_planned_while_replicas_move(system):
-    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster = Cluster(system, FIXED_LEADERS)
     cluster.start(4)
     cluster.dmq("topic", "create", "events", "-p", 1)
+    cluster.catch_up()
+
+    def has_ended(replicas):
+        return cluster.partitions("events")[0]["replicas"] == replicas or plans.done()
+
     with ThreadPoolExecutor(1) as pool:
         plans = pool.submit(lambda: [cluster.dmq("broker", "drain", 1, "--dry-run") for _ in range(50)])
         for node in itertools.takewhile(lambda _: not plans.done(), itertools.cycle([3, 4])):
             move(cluster, [1, 2, node])
-            while cluster.partitions("events")[0]["replicas"] != [1, 2, node] and not plans.done():
-                pass
+            wait_for("the move", partial(has_ended, [1, 2, node]), pause=SHORT_PAUSE)
         assert not [plan for plan in plans.result() if "no other broker" in plan]
 
 
@@ -211,7 +217,7 @@ class LaggingBroker(Relay):
 
 @pytest.mark.seconds(10)
 def test_a_drain_is_planned_through_a_broker_that_still_shows_a_completed_move(system):
-    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster = Cluster(system, FIXED_LEADERS)
     cluster.dmq("topic", "create", "events", "-p", 1)
     with LaggingBroker() as relay:
         cluster.start_behind(relay, 4)
@@ -234,16 +240,16 @@ def test_a_drain_is_planned_through_a_broker_that_still_shows_a_completed_move(s
 
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_partition_that_is_moving_gets_its_new_number_of_replicas(system, count):
-    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster = Cluster(system, FIXED_LEADERS)
     cluster.dmq("topic", "create", "events", "-p", 1, "--replicas", 2, "-c", "min.insync.replicas=1")
     cluster.fill(5000)
     cluster.throttle(1000)
-    leader = cluster.partitions("events")[0]["leader"]
+    leader = partition_leader(cluster, "events")
     move(cluster, [node for node in cluster.nodes if node != leader])
     cluster.catch_up()
     cluster.dmq("topic", "alter", "events", "--replicas", count)
     cluster.throttle(None)
-    eventually(lambda: "moving" not in cluster.health())
+    eventually(lambda: "all is well" in (health := cluster.health()) and "moving" not in health)
     cluster.catch_up()
     assert len(cluster.partitions("events")[0]["replicas"]) == count
     assert len(cluster.dmq("consume", "events", "-e").splitlines()) == 5000

@@ -249,8 +249,8 @@ def test_what_a_leader_writes_while_its_clock_is_behind_outlasts_the_correction(
     cluster.set_clocks(-YEAR, leader)
     write(cluster, ["stamped"])
     assert cluster.send("events", "refused").name() == "INVALID_TIMESTAMP"
-    report = cluster.health()
     with following("timestamps-refused", cluster) as step:
+        report = cluster.health()
         assert "UTC" in step("date")
         cluster.set_clocks(-YEAR, coordinator)
         cluster.position(commits=7)

@@ -130,6 +130,7 @@ def test_a_silent_broker_does_not_hold_up_an_unclean_election(system, is_automat
         "min.insync.replicas": 1,
         "unclean.leader.election.enable": str(is_automatic).lower(),
         "dmq.replica.comparison.timeout.ms": 300,
+        "dmq.broker.silence.timeout.ms": 1500,
         "broker.session.timeout.ms": 600_000,
     }
     cluster = begin(system, [4, 2, 3], settings)

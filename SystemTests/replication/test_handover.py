@@ -12,8 +12,9 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record import MemoryRecordsBuilder
 
-from clusters import WITHOUT_BALANCER, Cluster
+from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from harness import suspend
+from leaders import partition_leader, quorum_leader
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -49,10 +50,10 @@ def produce_until_refused(address, codes):
 
 @pytest.mark.seconds(5)
 def test_a_broker_that_stops_leaves_no_forwarded_record_in_doubt(system):
-    cluster, codes = Cluster(system), []
+    cluster, codes = Cluster(system, FIXED_LEADERS), []
     cluster.dmq("topic", "create", "events", "--partitions", "1")
     cluster.fill(1)
-    leader = cluster.partitions("events")[0]["leader"]
+    leader = partition_leader(cluster, "events")
     with ThreadPoolExecutor(8) as pool:
         producers = [pool.submit(produce_until_refused, cluster.addresses[leader], codes) for _ in range(8)]
         wait_for("records", lambda: len(codes) > 100)
@@ -68,7 +69,7 @@ def test_a_broker_that_stops_leaves_no_forwarded_record_in_doubt(system):
 def test_no_forwarded_batch_overtakes_one_that_waits_for_a_stalled_follower(system):
     cluster, errors = Cluster(system, WITHOUT_BALANCER), []
     # The active controller stays, so that leaders move during the stall.
-    controller = cluster.http(1, "/api/v1/raft/status")[1]["leaderId"]
+    controller = quorum_leader(cluster.addresses[1])
     stopping, stalled = (node for node in cluster.nodes if node != controller)
     admin = AdminClient(cluster.client_settings | {"log_level": 0})
     topic = NewTopic("events", 1, replica_assignment=[[stopping, stalled, controller]])

@@ -6,8 +6,9 @@ import threading
 import confluent_kafka
 import pytest
 
-from clusters import WITHOUT_BALANCER, Cluster, http
+from clusters import FIXED_LEADERS, Cluster, http
 from harness import AUTHORIZER
+from leaders import WITHOUT_DEMOTIONS
 from scripts.group_offsets import fetch_offsets
 from scripts.rest import Client
 from scripts.waiting import PATIENCE_SECONDS, wait_for
@@ -45,7 +46,7 @@ class Load(threading.Thread):
 
 @pytest.mark.seconds(15)
 def test_a_rolling_restart_that_follows_the_probe_keeps_enough_replicas_in_sync(system):
-    cluster = Cluster(system)
+    cluster = Cluster(system, WITHOUT_DEMOTIONS)
     cluster.dmq("topic", "create", "events", "--partitions", "3")
     load = Load(cluster)
     cluster.throttle(1000)
@@ -82,7 +83,7 @@ def test_a_rolling_restart_that_follows_the_probe_keeps_enough_replicas_in_sync(
 @pytest.mark.seconds(10)
 def test_health_names_the_way_out_when_the_last_in_sync_replica_returns_empty(system):
     # Without eligible leader replicas only the last in-sync replica is known to have all records.
-    cluster = Cluster(system, {**WITHOUT_BALANCER, "dmq.new.cluster.features": "kafka-3.9"}, voters=1)
+    cluster = Cluster(system, {**FIXED_LEADERS, "dmq.new.cluster.features": "kafka-3.9"}, voters=1)
     cluster.start(2, 3)
     cluster.dmq("topic", "create", "events")
     cluster.http(1, "/api/v1/metadata/reassignments", {"topic": "events", "partition": 0, "replicas": [2, 3]})
@@ -97,7 +98,7 @@ def test_health_names_the_way_out_when_the_last_in_sync_replica_returns_empty(sy
     shutil.rmtree(cluster.data(2))
     cluster.start(2)
     command = "dmq topic elect-leaders events --unclean"
-    assert "has lost its log" in (health := cluster.health())
+    health = wait_for("the loss", lambda: "has lost its log" in (text := cluster.health()) and text)
     assert command in health
     assert any(command in one["hint"] for one in cluster.http(1, "/api/v1/overview")[1]["problems"])
     cluster.dmq(*command.split()[1:])
@@ -125,7 +126,7 @@ def transact(cluster, offset):
 
 @pytest.mark.seconds(25)
 def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
-    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster = Cluster(system, FIXED_LEADERS)
     cluster.dmq("topic", "create", "events", "--partitions", "6")
     cluster.fill(600)
     transact(cluster, 1)
@@ -165,7 +166,7 @@ def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
 
 @pytest.mark.seconds(10)
 def test_what_an_unregistered_broker_leaves_behind_is_named_and_can_be_drained(system):
-    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster = Cluster(system, FIXED_LEADERS)
     cluster.dmq("topic", "create", "events", "--partitions", "3", "--replicas", "2")
     cluster.stop(3)
     cluster.wait_offline(3)
@@ -180,12 +181,12 @@ def test_what_an_unregistered_broker_leaves_behind_is_named_and_can_be_drained(s
     assert "advice: two voters tolerate no failure" in health
     # For two fetch time-outs after its stop, node 3 still counts as running, which has advice of its own.
     overview = "/api/v1/overview"
-    wait_for("the advice", lambda: "Two voters" in cluster.http(1, overview)[1]["advice"][-1]["message"])
+    wait_for("the advice", lambda: "Two voters" in str(cluster.http(1, overview)[1].get("advice", [])[-1:]))
 
 
 @pytest.mark.seconds(20)
 def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(system):
-    cluster = Cluster(system, voters=1)
+    cluster = Cluster(system, WITHOUT_DEMOTIONS, voters=1)
     cluster.start(2)
     cluster.dmq("topic", "create", "events", "--partitions", "6", "--replicas", "1")
     cluster.fill(18_000)

@@ -82,7 +82,7 @@ def test_records_with_acks_1_reach_a_stalled_follower_before_it_leads(system, ch
 
 @pytest.mark.seconds(8)
 def test_an_election_replaces_a_leader_that_cannot_open_its_log(system):
-    cluster = Cluster(system, WITHOUT_BALANCER, voters=1)
+    cluster = Cluster(system, FIXED_LEADERS, voters=1)
     cluster.start(2, 3)
     cluster.catch_up()
     (cluster.data(2) / "events-0").write_text("in the way")

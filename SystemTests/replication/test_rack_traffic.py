@@ -146,7 +146,6 @@ def has_rack_reads(address):
     return flag
 
 
-@pytest.mark.alone
 @pytest.mark.seconds(15)
 def test_clients_read_in_their_rack_and_each_transfer_is_counted_once(system):
     # A pause of the leader would demote it, and another node would count the bytes.

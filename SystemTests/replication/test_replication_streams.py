@@ -6,7 +6,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import NODES, WITHOUT_BALANCER, Cluster, EncryptedCluster
+from clusters import FIXED_LEADERS, NODES, Cluster, EncryptedCluster
 from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
 
 PARTITIONS = 12
@@ -19,7 +19,7 @@ class UnevenCluster(Cluster):
     """
 
     def settings_of(self, node):
-        return {**super().settings_of(node), **WITHOUT_BALANCER, "dmq.lanes": {1: 1, 2: 2, 3: 8}[node]}
+        return {**super().settings_of(node), **FIXED_LEADERS, "dmq.lanes": {1: 1, 2: 2, 3: 8}[node]}
 
 
 class SecuredCluster(UnevenCluster, EncryptedCluster):

@@ -21,5 +21,5 @@ def count_waiting_for_disks():
 
 def test_lanes_that_wait_for_the_network_are_no_iowait(system):
     broker = system.broker({"dmq.lanes": str(LANES)})
-    wait_for("a machine without iowait", lambda: count_waiting_for_disks() < LANES // 2, seconds=10)
+    wait_for("a machine without iowait", lambda: count_waiting_for_disks() < LANES // 2)
     assert broker.stop() == 0
