@@ -16,6 +16,7 @@ from mirror_sites import Site, restart_with
 from queue_commands import SMALL, Queue
 from rest_client import Rest, basic
 from scripts.group_offsets import commit_offsets
+from scripts.topic_creation import create_topics
 from scripts.waiting import eventually
 from single_requests import ask
 from volumes import tmpfs
@@ -200,7 +201,7 @@ def test_replicas_keep_their_roles_while_a_deleted_topic_gives_way(system):
         admin = AdminClient(cluster.client_settings)
         for name, mebibytes in (("large", 60), ("small", 1), ("t", 55)):
             topic = NewTopic(name, 1, replica_assignment=[[2, 3, 1]])
-            admin.create_topics([topic])[name].result()
+            create_topics(admin, topic)
             cluster.catch_up()
             assert flood(cluster.bootstrap, name, mebibytes) == list(range(2 * mebibytes))
             if name != "t":

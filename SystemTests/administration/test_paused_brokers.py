@@ -9,6 +9,7 @@ from clusters import WITHOUT_BALANCER, Cluster
 from harness import suspend
 from leaders import partition_leader
 from scripts.ports import free_port
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, eventually
 
 # Fencing would remove the broker from the metadata, which ends the requests to it anyway.
@@ -26,8 +27,7 @@ def test_commands_follow_a_paused_leader_and_coordinator(system):
     others = [node for node in cluster.nodes if node != victim]
     admin = AdminClient(cluster.client_settings)
     topics = [NewTopic(name, 1, replica_assignment=[[victim, *others]]) for name in ("events", "trimmed")]
-    for created in admin.create_topics(topics).values():
-        created.result(PATIENCE_SECONDS)
+    create_topics(admin, *topics)
     options = ["-b", cluster.addresses[others[0]], *TIMEOUT]
 
     def start(*words):

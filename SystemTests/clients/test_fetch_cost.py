@@ -13,6 +13,7 @@ from confluent_kafka import Consumer, ElectionType, KafkaError, Producer, TopicP
 from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient, NewTopic
 
 from clusters import ALONE, WITHOUT_BALANCER, Cluster
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, eventually, wait_for
 from single_requests import ask
 
@@ -29,7 +30,7 @@ class Site(Cluster):
 
     def create(self):
         topic = NewTopic("events", len(PARTITIONS), len(self.nodes))
-        self.admin.create_topics([topic])["events"].result(PATIENCE_SECONDS)
+        create_topics(self.admin, topic)
         self.catch_up()
         self.producer = Producer(self.client_settings | {"linger.ms": 0, "enable.idempotence": True})
 

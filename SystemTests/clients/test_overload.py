@@ -21,6 +21,7 @@ from harness import make_certificates, stores
 from process_limits import raise_file_limit
 from scripts.frames import text_field
 from scripts.ports import free_port
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 BUDGET = 512 << 20
@@ -143,8 +144,7 @@ def test_nodes_stay_within_their_budget_and_serve_a_modest_client(system):
     wait_for("all brokers", lambda: len(admin.list_topics().brokers) == len(NODES))
     replicas = {"load": [1, 2, 3], "led": [1, 2, 3], "followed": [2, 1, 3]}
     topics = [NewTopic(name, 1, replica_assignment=[nodes]) for name, nodes in replicas.items()]
-    for created in admin.create_topics(topics).values():
-        created.result(PATIENCE_SECONDS)
+    create_topics(admin, *topics)
     cluster.dmq("quota", "set", "--client", "throttled", "producer_byte_rate=10000")
     producers = {name: Producer({**cluster.client_settings, "linger.ms": 0}) for name in replicas}
     for name in [*replicas, *10 * ["load"]]:

@@ -16,6 +16,7 @@ from distant_links import DistantLink
 from harness import AUTHORIZER
 from object_stores import BUCKET
 from scripts.ports import free_port
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 # Each lane has its own connections, which would multiply what is in flight on a link.
@@ -77,7 +78,7 @@ class SplitCluster(Cluster):
         replicas = [self.nodes] * PARTITIONS
         config = {"min.insync.replicas": "1"} | (config or {})
         topic = NewTopic("events", PARTITIONS, replica_assignment=replicas, config=config)
-        self.admin.create_topics([topic])["events"].result(PATIENCE_SECONDS)
+        create_topics(self.admin, topic)
         self.catch_up()
 
     def write(self):

@@ -15,6 +15,7 @@ from kafka.record import MemoryRecordsBuilder
 from clusters import FIXED_LEADERS, WITHOUT_BALANCER, Cluster
 from harness import suspend
 from leaders import partition_leader, quorum_leader
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -73,7 +74,7 @@ def test_no_forwarded_batch_overtakes_one_that_waits_for_a_stalled_follower(syst
     stopping, stalled = (node for node in cluster.nodes if node != controller)
     admin = AdminClient(cluster.client_settings | {"log_level": 0})
     topic = NewTopic("events", 1, replica_assignment=[[stopping, stalled, controller]])
-    admin.create_topics([topic])["events"].result()
+    create_topics(admin, topic)
     settings = {"enable.idempotence": True, "enable.sparse.connections": False, "log_level": 0}
     known, new = (Producer(cluster.client_settings | settings) for _ in range(2))
     sent = []

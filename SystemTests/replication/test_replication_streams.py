@@ -7,6 +7,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from clusters import FIXED_LEADERS, NODES, Cluster, EncryptedCluster
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, SHORT_PAUSE, wait_for
 
 PARTITIONS = 12
@@ -33,7 +34,7 @@ class Traffic:
         self.settings = {**cluster.client_settings, "log_level": 0}
         admin = AdminClient(self.settings)
         topic = NewTopic("events", PARTITIONS, len(cluster.nodes), config=config or {})
-        admin.create_topics([topic])["events"].result(PATIENCE_SECONDS)
+        create_topics(admin, topic)
         self.producers = {acks: Producer({**self.settings, "acks": acks}) for acks in ("all", "1")}
         self.acknowledged = set()
 

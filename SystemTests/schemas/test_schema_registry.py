@@ -20,6 +20,7 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Span
 from clusters import Cluster
 from harness import SECURED_NODES, make_certificates, stores, suspend
 from rest_client import basic
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
 VALIDATED = {"confluent.value.schema.validation": "true"}
@@ -316,8 +317,7 @@ def test_no_batch_overtakes_one_that_was_refused_while_the_registry_was_away(sys
         NewTopic("_schemas", 1, replica_assignment=[[2]], config={"dmq.schema.registry.writer": "broker"}),
         NewTopic("orders", 1, replica_assignment=[[1]], config=VALIDATED),
     ]
-    for creation in admin.create_topics(topics).values():
-        creation.result()
+    create_topics(admin, *topics)
     known = registry(cluster).register_schema("orders-value", avro())
     producer = Producer(cluster.client_settings | {"enable.idempotence": True, "batch.num.messages": 1})
     # The producer needs its ID, and must stay unknown to the partition.

@@ -5,7 +5,8 @@ import re
 import pytest
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
-from clusters import Cluster
+from clusters import FIXED_LEADERS, Cluster
+from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 from single_requests import ask
 
@@ -39,7 +40,7 @@ def test_each_topic_is_spread_over_the_disks(system):
 
 @pytest.mark.seconds(10)
 def test_leaders_use_all_lanes_also_after_growth_a_restart_and_a_deletion(system):
-    cluster = Cluster(system, {"dmq.lanes": 2, "dmq.balancer.enable": "false"}, voters=2)
+    cluster = Cluster(system, {**FIXED_LEADERS, "dmq.lanes": 2}, voters=2)
     cluster.catch_up()
     admin = AdminClient(cluster.client_settings)
 
@@ -49,16 +50,16 @@ def test_leaders_use_all_lanes_also_after_growth_a_restart_and_a_deletion(system
         cluster.fill(100, size=10)
         wait_for("the records", lambda: cluster.dmq("consume", "events", "-e").count("x" * 10) == records)
 
-    finish(admin.create_topics([NewTopic("events", 8, 1)]))
+    create_topics(admin, NewTopic("events", 8, 1))
     check(2, 100)
-    finish(admin.create_partitions([NewPartitions("events", 12)]))
+    cluster.dmq("topic", "alter", "events", "--partitions", 12)
     check(3, 200)
     cluster.crash()
     cluster.catch_up()
     check(3, 300)
+    cluster.dmq("topic", "delete", "events")
     admin = AdminClient(cluster.client_settings)
-    finish(admin.delete_topics(["events"]))
-    finish(admin.create_topics([NewTopic("events", 12, 1)]))
+    create_topics(admin, NewTopic("events", 12, 1))
     cluster.catch_up()
     check(3, 100)
 
