@@ -191,15 +191,18 @@ def test_a_drain_is_planned_while_replicas_move(system):
     cluster.dmq("topic", "create", "events", "-p", 1)
     cluster.catch_up()
 
-    def has_ended(replicas):
-        return cluster.partitions("events")[0]["replicas"] == replicas or plans.done()
+    def are_planned():
+        return all(plan.done() for plan in plans)
 
-    with ThreadPoolExecutor(1) as pool:
-        plans = pool.submit(lambda: [cluster.dmq("broker", "drain", 1, "--dry-run") for _ in range(50)])
-        for node in itertools.takewhile(lambda _: not plans.done(), itertools.cycle([3, 4])):
+    def has_ended(replicas):
+        return cluster.partitions("events")[0]["replicas"] == replicas or are_planned()
+
+    with ThreadPoolExecutor(5) as pool:
+        plans = [pool.submit(cluster.dmq, "broker", "drain", 1, "--dry-run") for _ in range(50)]
+        for node in itertools.takewhile(lambda _: not are_planned(), itertools.cycle([3, 4])):
             move(cluster, [1, 2, node])
             wait_for("the move", partial(has_ended, [1, 2, node]), pause=SHORT_PAUSE)
-        assert not [plan for plan in plans.result() if "no other broker" in plan]
+        assert not [plan.result() for plan in plans if "no other broker" in plan.result()]
 
 
 class LaggingBroker(Relay):
