@@ -10,12 +10,13 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from clusters import Cluster
+from clusters import FIXED_LEADERS, Cluster
 from harness import BROKER_SECONDS, SECURED
 from mirror_sites import Site, restart_with
 from queue_commands import SMALL, Queue
 from rest_client import Rest, basic
 from scripts.group_offsets import commit_offsets
+from scripts.topic_creation import create_topics
 from scripts.waiting import eventually
 from single_requests import ask
 from volumes import tmpfs
@@ -101,7 +102,7 @@ def test_a_deleted_topic_outlasts_failovers_and_a_new_disk_until_its_time_ends(s
     # The command waits for a late node only briefly.
     cluster.catch_up()
     assert queue.drain() == "cd"
-    assert len(cluster.partitions("jobs")[0]["isr"]) == 3
+    eventually(lambda: len(cluster.partitions("jobs")[0]["isr"]) == 3)
 
     cluster.dmq("topic", "alter", "jobs", "-c", "dmq.delete.grace.ms=1s")
     cluster.dmq("topic", "delete", "jobs")
@@ -191,7 +192,7 @@ def test_the_oldest_deleted_topic_gives_way_before_an_append_is_refused(system, 
 
 @pytest.mark.seconds(15)
 def test_replicas_keep_their_roles_while_a_deleted_topic_gives_way(system):
-    cluster = Cluster(system, {**GRACE, "dmq.disk.reserve.bytes": "4MiB"}, starts=False)
+    cluster = Cluster(system, {**GRACE, **FIXED_LEADERS, "dmq.disk.reserve.bytes": "4MiB"}, starts=False)
     with tmpfs(system, 96) as second, tmpfs(system, 96) as third:
         cluster.launch(1)
         cluster.launch(2, {"log.dirs": second / "data"})
@@ -200,7 +201,7 @@ def test_replicas_keep_their_roles_while_a_deleted_topic_gives_way(system):
         admin = AdminClient(cluster.client_settings)
         for name, mebibytes in (("large", 60), ("small", 1), ("t", 55)):
             topic = NewTopic(name, 1, replica_assignment=[[2, 3, 1]])
-            admin.create_topics([topic])[name].result()
+            create_topics(admin, topic)
             cluster.catch_up()
             assert flood(cluster.bootstrap, name, mebibytes) == list(range(2 * mebibytes))
             if name != "t":
@@ -211,7 +212,7 @@ def test_replicas_keep_their_roles_while_a_deleted_topic_gives_way(system):
 @pytest.mark.seconds(15)
 @pytest.mark.parametrize("reserve", ["32MiB", pytest.param("0", marks=pytest.mark.release)])
 def test_a_follower_leaves_room_for_commits_while_a_deleted_topic_gives_way(system, reserve):
-    cluster = Cluster(system, {**GRACE, "dmq.disk.reserve.bytes": reserve}, voters=1)
+    cluster = Cluster(system, {**GRACE, **FIXED_LEADERS, "dmq.disk.reserve.bytes": reserve}, voters=1)
     with tmpfs(system, 192) as folder, ThreadPoolExecutor() as pool:
         cluster.launch(2, {"log.dirs": folder / "data"})
         eventually(lambda: cluster.is_ready(2))
