@@ -12,9 +12,10 @@ import urllib.request
 import confluent_kafka
 from confluent_kafka import admin
 
-from brokers import Cluster, wait_for
-from kill import NO_RECOVERY, PATIENCE_SECONDS
+from brokers import ScriptCluster
+from kill import NO_RECOVERY
 from links import Links
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "aborts"
 COUNT = 5
@@ -24,7 +25,7 @@ FROM_BROKER, TO_BROKER = (1, None), (None, 1)
 def high_watermark(broker):
     """Asks the broker itself, not through the link."""
     path = f"http://127.0.0.1:{broker.port}/api/v1/storage/topics/{TOPIC}/partitions/0?offset=0&limit=1"
-    with urllib.request.urlopen(path, timeout=10) as answer:
+    with urllib.request.urlopen(path, timeout=PATIENCE_SECONDS) as answer:
         return json.load(answer)["highWatermark"]
 
 
@@ -84,8 +85,7 @@ def read_all(bootstrap):
 
 
 def run(options):
-    cluster = Cluster(options.program, options.directory, [], links=Links())
-    cluster.start()
+    cluster = ScriptCluster(options.program, options.directory, links=Links())
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
     client.create_topics([admin.NewTopic(TOPIC, 1)])[TOPIC].result(PATIENCE_SECONDS)
     ended = threading.Event()
@@ -100,9 +100,10 @@ def run(options):
         values = [f"{size}-{number}".encode() for number in range(size)]
         print(f"{size} records after {COUNT} lost ones: committed at attempt", commit(producer, values))
         committed += values
-    found = read_all(cluster.bootstrap)
+    # A commit returns before the partition has its marker.
+    found = wait_for("the last transaction", lambda: committed[-1] in (read := read_all(cluster.bootstrap)) and read)
     assert found == committed, f"found {found}"
-    assert cluster.stop() == 0
+    assert cluster.stop_all() == 0
 
 
 def main():

@@ -24,13 +24,6 @@ def make_certificates(program, directory):
         f"ssl.truststore.location={directory}/ca.pem"]
 
 
-def listener(port):
-    """The options of `dmq server` for its listener."""
-    if os.environ.get(VARIABLE):
-        return ["--set", f"listeners=SSL://127.0.0.1:{port}"]
-    return ["--listen", f"127.0.0.1:{port}"]
-
-
 def librdkafka(bootstrap):
     """The properties of a client with librdkafka."""
     own = {"bootstrap.servers": bootstrap}

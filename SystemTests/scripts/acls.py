@@ -13,7 +13,7 @@ import kafka.errors
 from confluent_kafka import admin as confluent
 from kafka import admin
 
-PATIENCE_SECONDS = 20
+PATIENCE_SECONDS = 60
 EVERYONE = "User:ANONYMOUS"
 
 

@@ -17,11 +17,11 @@ import confluent_kafka
 
 from backup import dmq as run_dmq
 from backup import interrupt, producer
+from brokers import single_node
 from checks import confluent_admin_client, create
 from group_offsets import fetch_offsets
-from kill import PATIENCE_SECONDS, Broker
 from stored_data import read_partition, reader
-from waiting import wait_for
+from waiting import PATIENCE_SECONDS, wait_for
 
 PR_CAPBSET_DROP, CAP_DAC_OVERRIDE = 24, 1
 
@@ -33,7 +33,9 @@ class Site:
         os.makedirs(folder)
         self.program, self.folder, self.backup = program, folder, f"{folder}/backup"
         self.source, self.target = (
-            Broker(program, f"{folder}/{name}", [f"log.cleaner.backoff.ms={pause}", "quota.window.num=2"])
+            single_node(
+                program, f"{folder}/{name}", [f"log.cleaner.backoff.ms={pause}", "quota.window.num=2"]
+            )
             for name, pause in (("source", 100), ("target", 3_600_000))
         )
         for broker in (self.source, self.target):
@@ -192,7 +194,7 @@ def trimming(site):
 
 def truncation(site):
     """The source returns to an earlier state. One log stays shorter than its backup, one grows past it."""
-    topics, data = ("shorter", "longer"), f"{site.folder}/source"
+    topics, data = ("shorter", "longer"), site.source.data
     for topic in topics:
         create(site.source.bootstrap, topic)
         site.write(topic, "kept")
@@ -223,7 +225,7 @@ def truncation(site):
 
 def compacted_truncation(site):
     """The source returns to an earlier state, and compaction leaves gaps behind the replaced batch."""
-    data = f"{site.folder}/source"
+    data = site.source.data
     create_compacted(site, "accounts", 86_400_000)
     site.write("accounts", "1", key="kept")
     site.source.stop()

@@ -21,8 +21,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from kill import free_port
-from ports import reserve
+from ports import free_port, reserve
 from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "events"

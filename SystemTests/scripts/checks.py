@@ -20,6 +20,7 @@ from aiokafka.admin import NewPartitions as AIONewPartitions
 from aiokafka.admin import NewTopic as AIONewTopic
 from confluent_kafka import admin as confluent_admin
 from records import CLIENTS, CODECS, PATIENCE_SECONDS, AIOKafka, Confluent, KafkaPython, Kcat, Record, compare
+from waiting import wait_for
 
 CHECKS = {}
 
@@ -57,10 +58,7 @@ def refused(code, action):
 
 
 def eventually(what, condition):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline, f"{what} did not come"
-        time.sleep(0.1)
+    wait_for(what, condition)
     say(what)
 
 

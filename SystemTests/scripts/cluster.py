@@ -11,19 +11,15 @@ Prints the time until another controller created a topic.
 """
 
 import argparse
+import contextlib
 import json
-import signal
-import subprocess
-import sys
 import threading
 import time
 import urllib.error
 import urllib.request
 
-import brokers
-from kill import free_port
-
-PATIENCE_SECONDS = 60
+from brokers import ScriptCluster
+from waiting import PATIENCE_SECONDS, wait_for
 
 
 def ask(port, path, body=None, timeout=2):
@@ -37,34 +33,6 @@ def ask(port, path, body=None, timeout=2):
         return refusal.code, refusal.headers, json.loads(refusal.read() or b"{}")
     except (OSError, ValueError):
         return None
-
-
-class Node:
-    def __init__(self, program, directory, number, ports):
-        self.number, self.port = number, ports[number - 1]
-        voters = ",".join(f"{n + 1}@127.0.0.1:{port}" for n, port in enumerate(ports))
-        self.log = f"{directory}.{number}.log"
-        self.command = [
-            program, "server", "--listen", f"127.0.0.1:{self.port}", "--data-dir", f"{directory}.{number}",
-            "--set", f"node.id={number}", "--set", f"controller.quorum.voters={voters}"]
-        self.process = None
-
-    @staticmethod
-    def joining(program, directory, number, port, known):
-        """A broker that votes on nothing and knows the address of one node of the cluster."""
-        node = Node(program, directory, number, [port] * number)
-        node.command[-3:] = [
-            f"node.id={number}", "--set", "process.roles=broker",
-            "--set", f"controller.quorum.bootstrap.servers=127.0.0.1:{known}"]
-        return node
-
-    def start(self):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self.command, stdout=subprocess.DEVNULL, stderr=log)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
 
 
 class Made(list):
@@ -99,10 +67,6 @@ class Load(threading.Thread):
             time.sleep(0.02)
 
 
-def wait_for(what, condition):
-    return brokers.wait_for(what, condition, PATIENCE_SECONDS)
-
-
 def leader(nodes):
     """The node that leads, as most nodes say."""
     votes = {}
@@ -120,6 +84,10 @@ def all_online(asked, nodes):
         broker["status"] == "ONLINE" for broker in answer[2]["brokers"]) and len(answer[2]["brokers"]) == len(nodes)
 
 
+def brokers_of(node):
+    return node.cluster.http(node.number, "/api/v1/metadata/brokers")[1].get("brokers")
+
+
 def round_of(nodes, made, how, say):
     """Stops the leader until another node leads. Returns the time without a working controller."""
     wait_for("all nodes", lambda: all(all_online(node, nodes) for node in nodes))
@@ -131,19 +99,16 @@ def round_of(nodes, made, how, say):
     began = time.monotonic()
     if how == "kill":
         victim.kill()
-    else:
-        victim.process.send_signal(signal.SIGSTOP)
-    made.allow(20)
-    after = wait_for("a topic after the leader", lambda: [at for asked, at, _ in made if asked > began])
-    new = wait_for("another leader", lambda: leader(others))
-    assert new != old, f"node {old} leads after it was taken away"
-    online = wait_for("the brokers", lambda: ask(others[0].port, "/api/v1/metadata/brokers"))[2]["brokers"]
+    with victim.paused() if how == "pause" else contextlib.nullcontext():
+        stopped = time.monotonic()
+        made.allow(20)
+        after = wait_for("a topic after the leader", lambda: [at for asked, at, _ in made if asked > stopped])
+        new = wait_for("another leader", lambda: (found := leader(others)) != old and found)
+        online = wait_for("the brokers", lambda: brokers_of(others[0]))
     gone = [broker["brokerId"] for broker in online if broker["status"] != "ONLINE" and broker["brokerId"] != old]
     assert not gone, f"brokers {gone} were taken for gone while the controller changed"
     if how == "kill":
         victim.start()
-    else:
-        victim.process.send_signal(signal.SIGCONT)
     # After its return the former controller refuses controller requests and names the new one.
     def refuses():
         answer = ask(victim.port, "/api/v1/metadata/topics?forward=false", {"topicName": "refused"})
@@ -158,7 +123,7 @@ def check(nodes, made):
     wanted = {name for _, _, name in made}
     for node in nodes:
         def missing():
-            answer = ask(node.port, "/api/v1/metadata/topics", timeout=10)
+            answer = ask(node.port, "/api/v1/metadata/topics", timeout=PATIENCE_SECONDS)
             return answer and answer[0] == 200 and not (wanted - {t["topicName"] for t in answer[2]["topics"]})
         wait_for(f"all {len(wanted)} topics on node {node.number}", missing)
 
@@ -171,64 +136,43 @@ def main():
     parser.add_argument("--voters", type=int, default=3)
     arguments = parser.parse_args()
     say = lambda text: print(text, flush=True)
-    ports = []
-    while len(ports) < arguments.voters:
-        port = free_port()
-        if port not in ports:
-            ports.append(port)
-    nodes = [Node(arguments.program, arguments.directory, n + 1, ports) for n in range(arguments.voters)]
+    cluster = ScriptCluster(arguments.program, arguments.directory, count=arguments.voters, starts=False)
+    nodes = list(cluster.brokers)
     made, ending = Made(), threading.Event()
     loads = [Load(node, made, ending) for node in nodes]
-    try:
-        began = time.monotonic()
-        for node in nodes:
-            node.start()
-        wait_for("a leader", lambda: leader(nodes))
-        say(f"a controller {1000 * (time.monotonic() - began):.0f} ms after the start of {len(nodes)} nodes")
-        for load in loads:
-            load.start()
-        wait_for("the first topics", lambda: len(made) > 3)
-        times = [round_of(nodes, made, "kill" if n % 2 == 0 else "pause", say) for n in range(arguments.rounds)]
-        made.allow(500)
-        if arguments.voters >= 5:
-            lost = {wait_for("a leader", lambda: leader(nodes))}
-            lost.add(next(node.number for node in nodes if node.number not in lost))
-            for number in lost:
-                nodes[number - 1].kill()
-            nodes = [node for node in nodes if node.number not in lost]
-            count = len(made)
-            made.allow(20)
-            wait_for("topics without two of five", lambda: len(made) > count + 3)
-            say(f"goes on without nodes {sorted(lost)}")
-        guest = Node.joining(
-            arguments.program, arguments.directory, arguments.voters + 1, free_port(), nodes[-1].port)
-        guest.start()
-        nodes.append(guest)
-        wait_for("the broker that joins", lambda: leader([guest]))
-        ending.set()
-        for load in loads:
-            load.join()
-        check(nodes, made)
-        times.sort()
-        say(f"{len(made)} topics acknowledged, all there; without a controller for "
-            f"{1000 * times[len(times) // 2]:.0f} ms (median), {1000 * times[-1]:.0f} ms (longest)")
-        for node in nodes:
-            node.process.terminate()
-        for node in nodes:
-            assert node.process.wait(PATIENCE_SECONDS) == 0, f"node {node.number} did not stop in order"
-    except AssertionError as error:
-        say(f"FAILED: {error}")
-        for node in nodes:
-            with open(node.log, errors="replace") as log:
-                say(f"-- node {node.number}\n" + "".join(log.readlines()[-15:]))
-        return 1
-    finally:
-        for node in nodes:
-            if node.process and node.process.poll() is None:
-                node.process.send_signal(signal.SIGCONT)
-                node.process.kill()
-    return 0
+    began = time.monotonic()
+    cluster.start(*cluster.founders, waits=False)
+    wait_for("a leader", lambda: leader(nodes), pause=0.02)
+    say(f"a controller {1000 * (time.monotonic() - began):.0f} ms after the start of {len(nodes)} nodes")
+    for load in loads:
+        load.start()
+    wait_for("the first topics", lambda: len(made) > 3)
+    times = [round_of(nodes, made, "kill" if n % 2 == 0 else "pause", say) for n in range(arguments.rounds)]
+    made.allow(500)
+    if arguments.voters >= 5:
+        lost = {wait_for("a leader", lambda: leader(nodes))}
+        lost.add(next(node.number for node in nodes if node.number not in lost))
+        for number in lost:
+            nodes[number - 1].kill()
+        nodes = [node for node in nodes if node.number not in lost]
+        count = len(made)
+        made.allow(20)
+        wait_for("topics without two of five", lambda: len(made) > count + 3)
+        say(f"goes on without nodes {sorted(lost)}")
+    guest = cluster.add_node()
+    guest.settings = {"process.roles": "broker", "controller.quorum.bootstrap.servers": nodes[-1].bootstrap}
+    guest.start()
+    nodes.append(guest)
+    wait_for("the broker that joins", lambda: leader([guest]))
+    ending.set()
+    for load in loads:
+        load.join()
+    check(nodes, made)
+    times.sort()
+    say(f"{len(made)} topics acknowledged, all there; without a controller for "
+        f"{1000 * times[len(times) // 2]:.0f} ms (median), {1000 * times[-1]:.0f} ms (longest)")
+    assert cluster.stop_all() == 0, "a node did not stop in order"
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

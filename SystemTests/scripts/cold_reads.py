@@ -11,23 +11,22 @@ import os
 import subprocess
 from pathlib import Path
 
-from kill import Broker
-from waiting import SHORT_PAUSE, wait_for
+from brokers import Node, single_node
+from waiting import PATIENCE_SECONDS, wait_for
 
 RECORD_COUNT = 3000
-SECONDS = 30
 
 
-def kcat(broker: Broker, *arguments: str) -> list[str]:
+def kcat(broker: Node, *arguments: str) -> list[str]:
     return ["kcat", "-q", "-b", broker.bootstrap, "-p", "0", *arguments]
 
 
-def produce(broker: Broker, topic: str, lines: bytes) -> None:
+def produce(broker: Node, topic: str, lines: bytes) -> None:
     command = kcat(broker, "-P", "-t", topic, "-X", "batch.size=100000")
-    subprocess.run(command, input=lines, check=True, timeout=SECONDS)
+    subprocess.run(command, input=lines, check=True, timeout=PATIENCE_SECONDS)
 
 
-def consume(broker: Broker, topic: str) -> subprocess.Popen[bytes]:
+def consume(broker: Node, topic: str) -> subprocess.Popen[bytes]:
     command = kcat(broker, "-C", "-t", topic, "-o", "beginning", "-e")
     process = subprocess.Popen(command, stdout=subprocess.PIPE)
     atexit.register(process.kill)
@@ -44,20 +43,20 @@ def check(program: str, directory: Path) -> None:
     library, mark = directory / "stalled-disk.so", directory / "stalled"
     source = Path(__file__).with_name("stalled_disk.c")
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
-    broker = Broker(program, str(directory / "data"), ["dmq.lanes=1", "log.segment.bytes=1048576"])
-    broker.command = ["env", f"LD_PRELOAD={library}", f"STALLED_DISK_MARK={mark}", *broker.command]
+    broker = single_node(program, directory, ["dmq.lanes=1", "log.segment.bytes=1048576"])
+    broker.program = ["env", f"LD_PRELOAD={library}", f"STALLED_DISK_MARK={mark}", program]
     broker.start()
     records = b"".join(b"%01000d\n" % number for number in range(RECORD_COUNT))
     produce(broker, "old", records)
-    for segment in (directory / "data/old-0").glob("*.log"):
+    for segment in (broker.data / "old-0").glob("*.log"):
         drop_from_page_cache(segment)
 
     backfill = consume(broker, "old")
-    wait_for("a read from the disk", mark.exists, SECONDS, SHORT_PAUSE)
+    wait_for("a read from the disk", mark.exists)
     produce(broker, "new", b"recent\n")
-    assert consume(broker, "new").communicate(timeout=SECONDS)[0] == b"recent\n"
+    assert consume(broker, "new").communicate(timeout=PATIENCE_SECONDS)[0] == b"recent\n"
     mark.unlink()
-    assert backfill.communicate(timeout=SECONDS)[0] == records
+    assert backfill.communicate(timeout=PATIENCE_SECONDS)[0] == records
     assert broker.stop() == 0
 
 

@@ -13,12 +13,12 @@ import time
 import traceback
 import urllib.request
 
-from brokers import wait_for
 from browser import Browser
 from confluent_kafka.admin import (
     AclBinding, AclOperation, AclPermissionType, AdminClient, NewTopic, ResourcePatternType, ResourceType,
     ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion)
 from frames import request, text_field
+from waiting import PATIENCE_SECONDS, wait_for
 
 HOUR = 3_600_000
 TOPIC = "orders"
@@ -44,7 +44,7 @@ def commit(address, group, topic, partition, offset, timestamp):
     """OffsetCommit version 1, the only one in which the client says when it has committed."""
     body = text_field(group) + struct.pack(">i", -1) + text_field("") + struct.pack(">i", 1) + text_field(topic)
     body += struct.pack(">iiqqh", 1, partition, offset, timestamp, -1)
-    deadline = time.monotonic() + 20
+    deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         # FindCoordinator creates the topic of the coordinators.
         found = request(address, 10, 0, text_field(group))

@@ -14,8 +14,7 @@ from browser import Browser
 from console import MARKUP, Person
 from console_pages import check_looks, fill
 from console_steps import change, go, reload, texts
-from kill import PATIENCE_SECONDS
-from waiting import wait_for
+from waiting import PATIENCE_SECONDS, wait_for
 
 PREFIX = "/kafka"
 

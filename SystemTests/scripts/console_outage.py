@@ -4,14 +4,12 @@ import argparse
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from brokers import Cluster
+from brokers import ONE_REPLICA, ScriptCluster
 from browser import Browser
 from console import Person, ask
 from console_pages import check_looks, visit
 from console_steps import go, texts
-from kill import PATIENCE_SECONDS
-from replicas import online_count
-from waiting import wait_for
+from waiting import PATIENCE_SECONDS, wait_for
 
 
 def check_worst_finding(person, words):
@@ -46,11 +44,7 @@ def main():
     parser.add_argument("--program", required=True)
     parser.add_argument("--directory", required=True)
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, ["dmq.lanes=1"], 3)
-    cluster.log_beside(options.directory)
-    cluster.start()
-    for broker in cluster.brokers:
-        wait_for("all brokers", lambda broker=broker: online_count(broker) == 3)
+    cluster = ScriptCluster(options.program, options.directory, ["dmq.lanes=1", *ONE_REPLICA], 3)
     address = cluster.brokers[0].bootstrap
     admin = AdminClient({"bootstrap.servers": address, "log_level": 0})
     topics = [

@@ -9,12 +9,11 @@ import time
 
 import confluent_kafka
 
-from brokers import Cluster, wait_for
+from brokers import ONE_REPLICA, ScriptCluster
 from browser import Browser
 from console import GROUP, HOUR, TOPIC, Person, ask, commit, prepare
-from kill import PATIENCE_SECONDS
 from monitoring import produce
-from replicas import online_count
+from waiting import PATIENCE_SECONDS, wait_for
 
 # Each with a text that it shows.
 PAGES = {
@@ -156,12 +155,8 @@ def main():
     parser.add_argument("--directory", required=True)
     parser.add_argument("--screenshots", type=pathlib.Path, help="an existing folder for pictures of all pages")
     options = parser.parse_args()
-    settings = ["dmq.lanes=1", "auto.leader.rebalance.enable=false"]
-    cluster = Cluster(options.program, options.directory, settings, 2)
-    cluster.log_beside(options.directory)
-    cluster.start()
-    for broker in cluster.brokers:
-        wait_for("both brokers", lambda broker=broker: online_count(broker) == 2)
+    settings = ["dmq.lanes=1", "auto.leader.rebalance.enable=false", "dmq.broker.silence.timeout.ms=0"]
+    cluster = ScriptCluster(options.program, options.directory, settings + ONE_REPLICA, 2)
     address = cluster.brokers[0].bootstrap
     now = prepare(address)
     commit(address, GROUP, TOPIC, 0, 7, now - HOUR)

@@ -19,11 +19,11 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.type.money_pb2 import Money
 
-from brokers import wait_for
 from browser import PATIENCE_SECONDS, Browser
 from console import MARKUP, Person, ask
 from console_pages import check_looks, visit
 from console_steps import go, texts
+from waiting import wait_for
 
 LARGEST = 2**63 - 1
 

@@ -10,17 +10,15 @@ import argparse
 import collections
 import http.client
 import json
-import os
 import random
-import signal
 import sys
 import threading
 import time
 
-import kill
 import linearizability
+from brokers import ScriptCluster
+from waiting import PATIENCE_SECONDS, wait_for
 
-PATIENCE_SECONDS = 60
 PATH = "/api/v1/coordination"
 TOPICS = "/api/v1/metadata/topics"
 HISTORY_COUNT = 60
@@ -29,25 +27,16 @@ UNANSWERED_COUNT = 4
 SESSION_SECONDS = 3
 
 
-class Cluster:
-    def __init__(self, program, directory, count):
-        self.nodes = [kill.Broker(program, f"{directory}/{number}", []) for number in range(1, count + 1)]
-        voters = ",".join(f"{number}@{node.bootstrap}" for number, node in enumerate(self.nodes, 1))
-        for number, node in enumerate(self.nodes, 1):
-            node.command += ["--set", f"node.id={number}", "--set", f"controller.quorum.voters={voters}"]
-        for node in self.nodes:
-            node.start()
-
-    def leader(self):
-        """The node that decides, as any of them knows."""
-        for node in random.sample(self.nodes, len(self.nodes)):
-            try:
-                answer = ask(node, "GET", "/api/v1/raft/status", None, 2)
-                if 1 <= answer[1]["leaderId"] <= len(self.nodes):
-                    return self.nodes[answer[1]["leaderId"] - 1]
-            except (OSError, http.client.HTTPException, KeyError, ValueError):
-                continue
-        return random.choice(self.nodes)
+def leader(nodes):
+    """The node that decides, as any of them knows."""
+    for node in random.sample(nodes, len(nodes)):
+        try:
+            answer = ask(node, "GET", "/api/v1/raft/status", None, 2)
+            if 1 <= answer[1]["leaderId"] <= len(nodes):
+                return nodes[answer[1]["leaderId"] - 1]
+        except (OSError, http.client.HTTPException, KeyError, ValueError):
+            continue
+    return random.choice(nodes)
 
 
 def ask(node, method, path, body, timeout):
@@ -97,7 +86,7 @@ class User(threading.Thread):
     def ask(self, method, path, body=None, base=PATH):
         """Status and answer; None when it is unknown whether the request took effect."""
         while True:
-            node = self.random.choice(self.cluster.nodes)
+            node = self.random.choice(self.cluster.brokers)
             try:
                 status, answer = ask(node, method, base + path, body, 12)
                 break
@@ -241,7 +230,7 @@ def torment(cluster, seconds):
     counts = collections.Counter()
     while time.monotonic() < over:
         time.sleep(random.uniform(0.5, 2))
-        node = cluster.leader() if random.random() < 0.7 else random.choice(cluster.nodes)
+        node = leader(cluster.brokers) if random.random() < 0.7 else random.choice(cluster.brokers)
         if random.random() < 0.5:
             counts["killed"] += 1
             node.kill()
@@ -249,9 +238,8 @@ def torment(cluster, seconds):
             node.start()
         else:
             counts["paused"] += 1
-            os.kill(node.process.pid, signal.SIGSTOP)
-            time.sleep(random.uniform(0.5, 2))
-            os.kill(node.process.pid, signal.SIGCONT)
+            with node.paused():
+                time.sleep(random.uniform(0.5, 2))
     return counts
 
 
@@ -286,7 +274,7 @@ def main():
     arguments = parser.parse_args()
     linearizability.canaries()
     random.seed(arguments.seed)
-    cluster = Cluster(arguments.program, arguments.directory, 3)
+    cluster = ScriptCluster(arguments.program, arguments.directory, count=3)
     histories, ending = Histories(), threading.Event()
     users = [User(cluster, histories, arguments.seed * 100 + number, ending) for number in range(arguments.users)]
     for user in users:
@@ -299,16 +287,17 @@ def main():
             counts += torment(cluster, 1)
         # Nothing fails any more: all are served.
         before = [user.answered for user in users]
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while any(user.answered < count + 5 for user, count in zip(users, before)):
-            assert time.monotonic() < deadline, "not all users are served any more"
+
+        def are_served():
             assert all(user.is_alive() for user in users), "a user was told what cannot be"
-            time.sleep(0.05)
+            return all(user.answered >= count + 5 for user, count in zip(users, before))
+
+        wait_for("answers for all users", are_served)
     finally:
         ending.set()
         for user in users:
             user.join(PATIENCE_SECONDS)
-        statuses = [node.stop() for node in cluster.nodes]
+        statuses = [cluster.stop(node)[0] for node in cluster.nodes]
     answered = sum(user.answered for user in users)
     wrong = check(histories, users)
     print(f"seed {arguments.seed}: {answered} answers, {dict(counts)}, {len(histories.operations)} histories")

@@ -22,7 +22,7 @@ import access
 import groups
 import kill
 import transactions
-from brokers import Cluster
+from brokers import ScriptCluster
 from links import Links
 
 NUMBERS = "kills"
@@ -32,21 +32,20 @@ SETTINGS = groups.SETTINGS + transactions.SETTINGS[1:]
 def disturb(cluster, generator, counts):
     chance = generator.random()
     if chance < 0.4:
-        broker = cluster.kill(generator)
+        broker = cluster.kill_one(generator)
         time.sleep(generator.uniform(0, 4))
         broker.start()
         counts["killed"] += 1
     elif chance < 0.45:
-        for broker in cluster.brokers:
-            broker.kill()
+        cluster.kill_all()
         for broker in cluster.brokers:
             broker.start()
         counts["killed, all three at once"] += 1
     elif chance < 0.7 or not cluster.links:
-        cluster.pause(generator, generator.uniform(0.2, 8))
+        cluster.pause_one(generator, generator.uniform(0.2, 8))
         counts["paused"] += 1
     else:
-        counts["connections " + cluster.cut(generator, generator.uniform(0.2, 8))] += 1
+        counts["connections " + cluster.cut_one(generator, generator.uniform(0.2, 8))] += 1
 
 
 def report(options, cluster):
@@ -63,11 +62,8 @@ def run(options):
         settings = SETTINGS + access.make_certificates(options.program, f"{options.directory}-certificates")
     else:
         links = Links()
-    cluster = Cluster(
-        options.program, options.directory, settings, 3, links=links, replication=["num.partitions=3"])
-    cluster.log_beside(options.directory)
-    cluster.start()
-    cluster.wait_for_brokers()
+    cluster = ScriptCluster(
+        options.program, options.directory, settings + ["num.partitions=3"], 3, links=links, tls=access.http()[1])
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
     client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)
@@ -103,7 +99,7 @@ def run(options):
     problems = session.judge()
     if not problems:
         atexit.unregister(report)
-    status = cluster.stop()
+    status = cluster.stop_all()
     assert not problems, f"{len(problems)} problems"
     assert status == 0, f"a broker ended with status {status}"
 

@@ -6,16 +6,15 @@ no leader may move. Prints how busy the processors were, and how often a broker 
 """
 
 import argparse
-import contextlib
 import multiprocessing
 import os
 import time
 from pathlib import Path
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from brokers import Cluster
+from brokers import ScriptCluster
 from waiting import wait_for
 
 TOPIC = "load"
@@ -56,42 +55,29 @@ def main():
     parser.add_argument("--seconds", type=float, default=600)
     options = parser.parse_args()
     settings = ["log.retention.check.interval.ms=2000"]
-    cluster = Cluster(options.program, options.directory, settings, 3, replication=[])
-    cluster.log_beside(options.directory)
-    cluster.start()
-    try:
-        admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+    cluster = ScriptCluster(options.program, options.directory, settings, 3)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+    admin.create_topics([NewTopic(TOPIC, PARTITIONS, 3, config=RETENTION)])[TOPIC].result(60)
 
-        def has_all_brokers():
-            with contextlib.suppress(KafkaException):
-                return len(admin.list_topics(timeout=5).brokers) == 3
+    def leaders():
+        found = admin.list_topics(TOPIC, 60).topics[TOPIC].partitions
+        return {number: partition.leader for number, partition in found.items()}
 
-        wait_for("three brokers", has_all_brokers)
-        admin.create_topics([NewTopic(TOPIC, PARTITIONS, 3, config=RETENTION)])[TOPIC].result(60)
-
-        def leaders():
-            found = admin.list_topics(TOPIC, 60).topics[TOPIC].partitions
-            return {number: partition.leader for number, partition in found.items()}
-
-        before = wait_for("the topic", leaders)
-        spawner = multiprocessing.get_context("spawn")
-        counts = spawner.Queue()
-        arguments = (cluster.bootstrap, options.seconds, counts)
-        clients = [spawner.Process(target=work, args=arguments) for _ in range(2 * (os.cpu_count() or 1))]
-        total, idle = processor_times()
-        for client in clients:
-            client.start()
-        written = sum(counts.get(timeout=options.seconds + 120) for _ in clients)
-        later_total, later_idle = processor_times()
-        for client in clients:
-            client.join()
-        after = leaders()
-        directory = Path(options.directory)
-        logs = directory.parent.glob(f"{directory.name}.broker-*.log")
-        lines = [line for path in logs for line in path.read_text().splitlines()]
-    finally:
-        for broker in cluster.brokers:
-            broker.kill()
+    before = wait_for("the topic", leaders)
+    spawner = multiprocessing.get_context("spawn")
+    counts = spawner.Queue()
+    arguments = (cluster.bootstrap, options.seconds, counts)
+    clients = [spawner.Process(target=work, args=arguments) for _ in range(2 * (os.cpu_count() or 1))]
+    total, idle = processor_times()
+    for client in clients:
+        client.start()
+    written = sum(counts.get(timeout=options.seconds + 120) for _ in clients)
+    later_total, later_idle = processor_times()
+    for client in clients:
+        client.join()
+    after = leaders()
+    lines = cluster.all_logs().splitlines()
+    cluster.kill_all()
     busy = 100 - 100 * (later_idle - idle) / (later_total - total)
     reports = sum("broker does not answer" in line for line in lines)
     print(f"{written} records in {options.seconds:.0f} s, processors {busy:.0f} % busy, {reports} reports")

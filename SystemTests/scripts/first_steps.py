@@ -7,7 +7,8 @@ import os
 import re
 import subprocess
 
-import kill
+from ports import free_port
+from waiting import PATIENCE_SECONDS
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/reference/security.md")
 
@@ -25,14 +26,14 @@ DMQ_CONFIG=admin.properties dmq consume events --exit | grep -x hello
 def run(options):
     with open(PAGE, encoding="utf-8") as file:
         commands = re.search(r"## First steps\n.*?```sh\n(.*?)```", file.read(), re.DOTALL)[1]
-    port = str(kill.free_port())
+    port = str(free_port())
     assert "9092" in commands
     os.makedirs(options.directory)
     environment = dict(
         os.environ, DMQ_BOOTSTRAP=f"127.0.0.1:{port}", PATH=os.path.dirname(options.program) + ":" + os.environ["PATH"])
     script = "set -e\n" + commands.replace("9092", port) + CHECKS
     subprocess.run(
-        ["bash", "-c", script], cwd=options.directory, env=environment, check=True, timeout=kill.PATIENCE_SECONDS)
+        ["bash", "-c", script], cwd=options.directory, env=environment, check=True, timeout=PATIENCE_SECONDS)
 
 
 if __name__ == "__main__":

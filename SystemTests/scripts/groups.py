@@ -12,6 +12,7 @@ changes its protocol as they come and go.
 import argparse
 import asyncio
 import atexit
+import contextlib
 import http.client
 import json
 import os
@@ -27,8 +28,9 @@ import confluent_kafka
 from confluent_kafka import admin
 
 import access
-from brokers import Cluster
-from kill import NO_RECOVERY, PATIENCE_SECONDS, delivered_offset
+from brokers import ONE_REPLICA, ScriptCluster
+from kill import NO_RECOVERY, delivered_offset
+from waiting import TimedOut, wait_for
 
 TOPIC, GROUP, PARTITIONS = "numbers", "readers", 6
 SESSION_MS, HEARTBEAT_MS = 6000, 500
@@ -339,9 +341,9 @@ class Session:
         while len(self.members) < 3:
             self.come(self.libraries[0])
         ends = [max(one, default=-1) + 1 for one in self.load.acknowledged]
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while self.watch.committed != ends and time.monotonic() < deadline:
-            time.sleep(0.2)
+        # The verdict says what is missing.
+        with contextlib.suppress(TimedOut):
+            wait_for("the last commits", lambda: self.watch.committed == ends)
         self.watch.is_stopping = True
         self.watch.join()
         for member in list(self.members):
@@ -358,21 +360,19 @@ def torture(options):
         libraries = ["confluent-consumer"]
     elif options.protocol == "mixed":
         libraries.insert(0, "confluent-consumer")
-    cluster = Cluster(options.program, options.directory, SETTINGS, options.brokers)
-    cluster.start()
-    cluster.wait_for_brokers()
+    cluster = ScriptCluster(options.program, options.directory, SETTINGS + ONE_REPLICA, options.brokers)
     session = Session(options, cluster.bootstrap, libraries)
     session.counts["broker"] = 0
     deadline = time.monotonic() + options.seconds
     while time.monotonic() < deadline:
         time.sleep(generator.uniform(0.2, 3))
         if options.kill_broker and generator.random() < 0.15:
-            cluster.kill(generator).start()
+            cluster.kill_one(generator).start()
             session.counts["broker"] += 1
         else:
             session.change(generator)
     ends = session.finish()
-    status = cluster.stop()
+    status = cluster.stop_all()
     judge(session, ends)
     assert status == 0, f"the broker ended with status {status}"
 
@@ -400,33 +400,27 @@ def judge(session, ends):
 
 def static_members(options):
     """A static member that is killed and comes back is assigned the same, and the others hear nothing of it."""
-    broker = Cluster(options.program, options.directory, ["group.initial.rebalance.delay.ms=1000"])
-    broker.start()
+    broker = ScriptCluster(options.program, options.directory, ["group.initial.rebalance.delay.ms=1000"])
     make_topic(broker.bootstrap)
     first = Member("confluent", options, broker.bootstrap, "one", STATIC_SESSION_MS)
     second = Member("confluent", options, broker.bootstrap, "two", STATIC_SESSION_MS)
 
-    def wait(condition, what):
-        deadline = time.monotonic() + 30
-        while not condition():
-            assert time.monotonic() < deadline, f"{what}: {first.changes} {second.changes}"
-            time.sleep(0.05)
-
     def assigned(member):
         return len(member.changes[-1].split()) == 1 + PARTITIONS // 2 if member.changes else False
 
-    wait(lambda: assigned(first) and assigned(second), "no assignment")
+    wait_for("the assignment", lambda: assigned(first) and assigned(second))
     before, share = list(second.changes), first.changes[-1]
     for _ in range(3):
         first.end(signal.SIGKILL)
         first = Member("confluent", options, broker.bootstrap, "one", STATIC_SESSION_MS)
-        wait(lambda: first.changes, "no assignment after the restart")
+        # A broker that waits for the end of the old session is too late.
+        wait_for("the assignment after the restart", lambda: first.changes, STATIC_SESSION_MS / 1000 * 2 / 3)
         assert first.changes == [share], f"{first.changes} instead of {share}"
     time.sleep(1)
     assert second.changes == before, f"the other heard of it: {second.changes}"
     first.end(signal.SIGTERM)
     second.end(signal.SIGTERM)
-    assert broker.stop() == 0
+    assert broker.stop_all() == 0
     print("static members: 3 restarts, no rebalance")
 
 

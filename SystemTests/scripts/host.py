@@ -13,10 +13,11 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from brokers import by_name, single_node
 from issuer import Issuer, openssl
-from kill import PATIENCE_SECONDS, Broker, free_port
-from tokens import MODULE, configure, secured
-from waiting import wait_for
+from ports import free_port
+from tokens import MODULE, secured
+from waiting import PATIENCE_SECONDS, wait_for
 
 KERNEL_TLS_CONFIGURATION = """openssl_conf = start
 [start]
@@ -39,8 +40,8 @@ def start(program, directory, settings, environment=None):
     if not library.exists():
         source = Path(__file__).with_name("host_stand_in.c")
         subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
-    broker = Broker(program, str(directory / "data"), [])
-    configure(broker, settings(broker))
+    broker = single_node(program, directory)
+    broker.settings = by_name(settings(broker))
     variables = {
         "LD_PRELOAD": library,
         "STAND_IN_KEYS": directory / "keys-for-the-kernel",
@@ -48,7 +49,7 @@ def start(program, directory, settings, environment=None):
         "no_proxy": "*",
         **(environment or {}),
     }
-    broker.command = ["env", *(f"{name}={value}" for name, value in variables.items()), *broker.command]
+    broker.program = ["env", *(f"{name}={value}" for name, value in variables.items()), program]
     broker.start()
     return broker
 

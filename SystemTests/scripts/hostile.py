@@ -12,7 +12,6 @@ import resource
 import select
 import socket
 import struct
-import subprocess
 import threading
 import time
 
@@ -20,20 +19,11 @@ import confluent_kafka
 import kafka
 from confluent_kafka import admin
 
-from kill import free_port
+from brokers import single_node
+from ports import free_port
+from waiting import PATIENCE_SECONDS, wait_for
 
-PATIENCE_SECONDS = 60
 HOST = "127.0.0.1"
-
-
-def wait_for(port):
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        try:
-            return socket.create_connection((HOST, port), 1).close()
-        except OSError:
-            assert time.monotonic() < deadline, "the broker does not listen"
-            time.sleep(0.01)
 
 
 class Recorder(threading.Thread):
@@ -300,32 +290,30 @@ def main():
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, wanted), hard), hard))
 
-    port, recorder_port = free_port(), free_port()
-    command = [options.program, "server", "--listen", f"{HOST}:{port}", "--data-dir", options.directory]
-    recording = command + ["--set", f"advertised.listeners=PLAINTEXT://{HOST}:{recorder_port}"]
-    broker = subprocess.Popen(recording, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    wait_for(port)
+    node = single_node(options.program, options.directory)
+    port, recorder_port = node.port, free_port()
+    node.cluster.launch(1, {"advertised.listeners": f"PLAINTEXT://{HOST}:{recorder_port}"})
+    wait_for("the broker", lambda: node.cluster.is_ready(1))
     recorder = Recorder(recorder_port, port)
     recorder.start()
     honest_traffic(f"{HOST}:{recorder_port}", "recorded")
-    broker.terminate()
-    assert broker.wait(PATIENCE_SECONDS) == 0
+    assert node.stop() == 0
     requests = sorted(recorder.requests)
     apis = sorted({struct.unpack(">h", request[:2])[0] for request in requests})
     print(f"ok: recorded {len(requests)} requests of the APIs {apis}")
 
-    log = open(f"{options.directory}.log", "w")
-    broker = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=log)
-    wait_for(port)
+    node.cluster.start(1)
+    broker = node.process
     before = memory_kilobytes(broker.pid, "VmRSS")
     idle = []
     for _ in range(options.idle):
         try:
-            idle.append(socket.create_connection((HOST, port), 10))
+            idle.append(socket.create_connection((HOST, port), PATIENCE_SECONDS))
         except OSError as error:
             print(f"only {len(idle)} idle connections: {error}")
             break
-    time.sleep(0.5)
+    # The broker accepts connections in order, so it has the idle ones when it answers on a later one.
+    wait_for("the idle connections", lambda: node.cluster.online_count(1))
     with_idle = memory_kilobytes(broker.pid, "VmRSS")
     print(f"ok: {len(idle)} idle connections, {before} KiB before, {with_idle} KiB with them")
     until = time.monotonic() + options.seconds
@@ -339,7 +327,7 @@ def main():
         thread.start()
     for thread in [honest] + attackers:
         thread.join(options.seconds + 4 * PATIENCE_SECONDS)
-    assert broker.poll() is None, f"the broker ended with status {broker.returncode}; see {options.directory}.log"
+    assert broker.poll() is None, f"the broker ended with status {broker.returncode}"
     assert honest.error is None, f"the honest client failed: {honest.error}"
     assert honest.laps > 0
     counts = {}
@@ -352,11 +340,9 @@ def main():
     assert peak < options.memory_mebibytes * 1024, f"{peak} KiB of memory"
     for connection in idle:
         connection.close()
-    broker.terminate()
-    status = broker.wait(PATIENCE_SECONDS)
+    status = node.stop()
     assert status == 0, f"the broker stopped with status {status}"
-    log.close()
-    lines = sum(1 for _ in open(log.name))
+    lines = node.cluster.log(1).count("\n")
     print(f"ok: stopped in order, {lines} lines in its log")
     assert lines < 200 * options.seconds + 1000, "the log is flooded"
 

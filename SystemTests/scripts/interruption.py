@@ -8,8 +8,7 @@ round. After SIGTERM no broker may have refused a record: a broker that stops ha
 """
 
 import argparse
-import glob
-import signal
+import bisect
 import statistics
 import threading
 import time
@@ -17,11 +16,12 @@ import time
 import confluent_kafka
 from confluent_kafka import admin
 
-from brokers import Cluster, wait_for
-from cluster import ask
-from kill import PATIENCE_SECONDS
+from brokers import ScriptCluster
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "steady"
+# So many records are acknowledged before the signal, and after the end of the leader.
+RECORDS = 500
 
 
 class Producer(threading.Thread):
@@ -46,23 +46,14 @@ class Producer(threading.Thread):
         self.producer.flush(PATIENCE_SECONDS)
 
     def longest_gap(self, since):
-        times = [one for one in self.times if one >= since - 0.05]
+        times = self.times[bisect.bisect(self.times, since) - 1:]
         return max(later - earlier for earlier, later in zip(times, times[1:]))
 
 
 def partition(broker):
     """Its current state; empty while the broker starts or there is no controller."""
-    answer = ask(broker.port, f"/api/v1/metadata/topics/{TOPIC}?consistency=linearizable")
-    return answer[2]["partitions"][0] if answer and answer[0] == 200 else {}
-
-
-def refusals(directory):
-    """What brokers have logged about refused records."""
-    found = []
-    for path in glob.glob(f"{directory}.broker-*.log"):
-        with open(path, encoding="utf-8") as log:
-            found += [line for line in log if 'event="append refused"' in line]
-    return found
+    status, answer = broker.cluster.http(broker.number, f"/api/v1/metadata/topics/{TOPIC}?consistency=linearizable")
+    return answer["partitions"][0] if status == 200 else {}
 
 
 def main():
@@ -74,10 +65,7 @@ def main():
     parser.add_argument("--retry-backoff", type=int, help="retry.backoff.ms, instead of librdkafka's 100")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="for all nodes")
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, options.set, 3, replication=[])
-    cluster.log_beside(options.directory)
-    cluster.start()
-    cluster.wait_for_brokers()
+    cluster = ScriptCluster(options.program, options.directory, options.set, 3)
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     client.create_topics([admin.NewTopic(TOPIC, 1)])[TOPIC].result(PATIENCE_SECONDS)
     gaps = []
@@ -87,14 +75,12 @@ def main():
         # A new one each time: librdkafka connects to a broker that was away only after up to ten seconds.
         producer = Producer(cluster.bootstrap, options.retry_backoff)
         producer.start()
-        wait_for("the first acknowledgement", lambda: producer.times)
-        time.sleep(1)
+        wait_for("the first acknowledgements", lambda: len(producer.times) > RECORDS)
         broker = cluster.brokers[wait_for("the leader", lambda: partition(cluster.brokers[0]))["leader"] - 1]
         began = time.monotonic()
-        broker.process.send_signal(getattr(signal, f"SIG{options.signal}"))
-        broker.process.wait(PATIENCE_SECONDS)
-        wait_for("the producer to continue", lambda: producer.times[-1] > time.monotonic() - 0.01)
-        time.sleep(1)
+        cluster.stop(broker.number, kills=options.signal == "KILL")
+        count = len(producer.times)
+        wait_for("the producer to continue", lambda: len(producer.times) > count + RECORDS)
         gaps.append(1000 * producer.longest_gap(began))
         producer.is_stopping = True
         producer.join()
@@ -103,9 +89,9 @@ def main():
     print(
         f"SIG{options.signal}, {options.rounds} rounds: median {statistics.median(gaps):.0f} ms, longest "
         f"{max(gaps):.0f} ms; all: {' '.join(f'{gap:.0f}' for gap in gaps)}")
-    cluster.stop()
-    refused = refusals(options.directory) if options.signal == "TERM" else []
-    assert not refused, "".join(refused)
+    cluster.stop_all()
+    refused = [line for line in cluster.all_logs().splitlines() if 'event="append refused"' in line]
+    assert options.signal != "TERM" or not refused, "\n".join(refused)
 
 
 if __name__ == "__main__":

@@ -8,10 +8,7 @@ A second producer writes without idempotence: its acknowledged records have to b
 """
 
 import argparse
-import atexit
 import random
-import socket
-import subprocess
 import sys
 import threading
 import time
@@ -20,52 +17,13 @@ import confluent_kafka
 from confluent_kafka import admin
 
 import access
-from ports import free_port
+from brokers import single_node
+from waiting import PATIENCE_SECONDS, wait_for
 
 PARTITIONS = 3
-PATIENCE_SECONDS = 120
 # Where all brokers are down, librdkafka 2.16 begins anew from the bootstrap addresses. Requests to a coordinator, such as
 # TxnOffsetCommit, then go on waiting for the connection that it has given up (its issue 5511), and it may crash.
 NO_RECOVERY = {"metadata.recovery.strategy": "none"}
-
-
-class Broker:
-    def __init__(self, program, directory, settings):
-        self.port = free_port()
-        self.command = [program, "server", *access.listener(self.port), "--data-dir", directory]
-        for setting in settings:
-            self.command += ["--set", setting]
-        self.bootstrap = f"127.0.0.1:{self.port}"
-        self.process = None
-        # Where its messages go; None: to the standard error of this script.
-        self.log = None
-        # Brokers inherit this script's output: a process that reads it waits for their end too.
-        atexit.register(self.end)
-
-    def start(self):
-        self.process = subprocess.Popen(self.command, stdout=subprocess.DEVNULL, stderr=self.log)
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while True:
-            try:
-                socket.create_connection(("127.0.0.1", self.port), 1).close()
-                return
-            except OSError:
-                assert self.process.poll() is None, f"the broker ended with status {self.process.returncode}"
-                assert time.monotonic() < deadline, "the broker does not listen"
-                time.sleep(0.002)
-
-    def end(self):
-        """What a script that fails leaves running."""
-        if self.process and self.process.poll() is None:
-            self.kill()
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def stop(self):
-        self.process.terminate()
-        return self.process.wait(PATIENCE_SECONDS)
 
 
 class Load(threading.Thread):
@@ -178,7 +136,7 @@ def main():
     parser.add_argument("--set", action="append", default=[])
     options = parser.parse_args()
     draw = random.Random(options.seed)
-    broker = Broker(options.program, options.directory, options.set)
+    broker = single_node(options.program, options.directory, options.set)
     broker.start()
     client = admin.AdminClient({**access.librdkafka(broker.bootstrap), "log_level": 0})
     config = {"segment.bytes": "4000000"}
@@ -193,7 +151,9 @@ def main():
         broker.start()
         if sys.stdout.isatty():
             print(f"\rround {number + 1} of {options.rounds}", end="", flush=True)
-    time.sleep(0.2)
+    counts = [load.sent for load in loads]
+    wait_for("records after the last start", lambda: all(
+        load.failed or len(load.acknowledged) > count for load, count in zip(loads, counts)))
     for load in loads:
         load.ending.set()
     for load in loads:

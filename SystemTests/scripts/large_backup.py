@@ -21,7 +21,9 @@ import confluent_kafka
 
 import access
 import kill
+from brokers import ScriptCluster
 from group_offsets import commit_offsets, fetch_offsets
+from waiting import wait_for
 
 BROKER = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
@@ -48,11 +50,8 @@ class Sum:
 
 class Node:
     def __init__(self, options, name):
-        self.program, self.directory = options.program, f"{options.directory}/{name}"
-        self.broker = kill.Broker(options.program, self.directory, BROKER)
-        os.makedirs(options.directory, exist_ok=True)
-        self.broker.log = open(f"{self.directory}.log", "ab")
-        self.broker.start()
+        self.broker = ScriptCluster(options.program, f"{options.directory}/{name}", BROKER).brokers[0]
+        self.program, self.directory = options.program, self.broker.data
         self.bootstrap = self.broker.bootstrap
 
     def dmq(self, *words, status=0):
@@ -331,7 +330,7 @@ def prepare(options):
 def back_up(options, source, folder):
     load = kill.Load(source.bootstrap, LIVE, b"live", True)
     load.start()
-    time.sleep(0.5)
+    wait_for("the first records", lambda: len(load.acknowledged) > 1000)
     commit(source.bootstrap)
     total, before = Sum(), source.processor_seconds()
     words = [options.program, "backup", folder, "--bootstrap", source.bootstrap]

@@ -18,8 +18,8 @@ import subprocess
 import sys
 import threading
 
-import kill
-from ports import reserve
+from ports import free_port, reserve
+from waiting import PATIENCE_SECONDS
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
 
@@ -187,7 +187,7 @@ def run(options, page, ports, failures):
     with open(f"{directory}/output", "w+", encoding="utf-8") as output:
         done = subprocess.run(
             ["bash", "-x", "-c", script(page, ports)], cwd=directory, env=environment, stdin=subprocess.DEVNULL,
-            stdout=output, stderr=subprocess.STDOUT, timeout=4 * kill.PATIENCE_SECONDS, check=False)
+            stdout=output, stderr=subprocess.STDOUT, timeout=4 * PATIENCE_SECONDS, check=False)
         if done.returncode != 0:
             output.seek(0)
             failures.append(f"docs/{page}.md: status {done.returncode}\n{output.read()[-4000:]}")
@@ -196,7 +196,7 @@ def run(options, page, ports, failures):
 def free_ports():
     """Six ports in a row."""
     while True:
-        ports = range(kill.free_port(), 2 ** 16)[:6]
+        ports = range(free_port(), 2 ** 16)[:6]
         if all(reserve(port) for port in ports[1:]):
             return ports
 

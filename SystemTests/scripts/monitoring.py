@@ -17,10 +17,11 @@ import urllib.request
 import confluent_kafka
 from confluent_kafka import admin
 
-from brokers import Cluster, wait_for
+from brokers import ONE_REPLICA, ScriptCluster
 from group_offsets import ask_coordinator, fetch_offsets
-from kill import PATIENCE_SECONDS, free_port
-from replicas import online_count
+from kill import end_offset
+from ports import free_port
+from waiting import PATIENCE_SECONDS, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOPICS = {"orders": 1, "payments": 2}
@@ -29,7 +30,7 @@ RATE_INTERVAL, SCRAPE_INTERVAL = "5s", "1s"
 
 
 def page(broker):
-    with urllib.request.urlopen(f"http://{broker.bootstrap}/metrics", timeout=10) as answer:
+    with urllib.request.urlopen(f"http://{broker.bootstrap}/metrics", timeout=PATIENCE_SECONDS) as answer:
         return answer.read().decode()
 
 
@@ -88,6 +89,10 @@ def check_lag(cluster):
         produce(cluster, "payments", 30, partition)
     committed = produce(cluster, "payments", 20, 1, **{"transactional.id": "committed"})
     committed.commit_transaction()
+    # A commit returns before the partition has its marker.
+    reader = confluent_kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "none"})
+    wait_for("the marker", lambda: end_offset(reader, confluent_kafka.TopicPartition("payments", 1)) > 50)
+    reader.close()
     groups = [f"group-{number}" for number in range(6)]
     for number, group in enumerate(groups):
         assert read(cluster, group, "orders", 0, 10 * number + 1) == 10 * number + 1
@@ -182,7 +187,7 @@ def check_queries(cluster, directory, metrics):
 def ask_all(address, count):
     def ask(query):
         try:
-            with urllib.request.urlopen(address + urllib.parse.quote(query), timeout=10) as answer:
+            with urllib.request.urlopen(address + urllib.parse.quote(query), timeout=PATIENCE_SECONDS) as answer:
                 return json.load(answer)["data"]["result"]
         except urllib.error.HTTPError as error:
             # While it starts.
@@ -204,16 +209,14 @@ def main():
     parser.add_argument("--directory", required=True)
     parser.add_argument("--rewrite", action="store_true")
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, ["dmq.lanes=2", "broker.rack=a"], 2)
+    settings = [
+        "dmq.lanes=2", "broker.rack=a", f"ssl.keystore.location={ROOT}/SystemTests/keystores/node.jks",
+        "ssl.key.password=key-secret", "dmq.broker.silence.timeout.ms=0", *ONE_REPLICA]
+    cluster = ScriptCluster(options.program, options.directory, settings, 2, starts=False)
     for broker in cluster.brokers:
-        broker.command[2:4] = [
-            "--set", f"listeners=PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0",
-            "--set", f"ssl.keystore.location={ROOT}/SystemTests/keystores/node.jks", "--set", "ssl.key.password=key-secret"]
-    cluster.log_beside(options.directory)
-    cluster.start()
+        broker.settings["listeners"] = f"PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0"
+    cluster.start_all()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
-    for broker in cluster.brokers:
-        wait_for("both brokers", lambda broker=broker: online_count(broker) == 2)
     for name, replicas in TOPICS.items():
         client.create_topics([admin.NewTopic(name, 2, replicas)])[name].result(PATIENCE_SECONDS)
     check_lag(cluster)
@@ -222,7 +225,7 @@ def main():
     check_format(cluster)
     metrics = check_page(cluster, options.rewrite)
     check_queries(cluster, options.directory, metrics)
-    assert cluster.stop() == 0
+    assert cluster.stop_all() == 0
     return 0
 
 

@@ -11,12 +11,12 @@ import time
 import confluent_kafka
 from confluent_kafka import admin
 
-from brokers import Cluster, wait_for
+from brokers import ONE_REPLICA, ScriptCluster
 from browser import Browser
 from console import Person
 from group_offsets import commit_offsets
-from kill import PATIENCE_SECONDS
 from monitoring import page, samples
+from waiting import PATIENCE_SECONDS
 
 SCRAPE_MILLISECONDS, TAIL_PERCENT, RECORDS_PER_SECOND = 50, 10, 10_000
 
@@ -28,15 +28,6 @@ def cpu_seconds(broker):
 
 def create(cluster, names, partitions):
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-
-    def lists_all_brokers():
-        try:
-            return len(client.list_topics(timeout=PATIENCE_SECONDS).brokers) == len(cluster.brokers)
-        except confluent_kafka.KafkaException:
-            # A node closes the connections of clients until it has started.
-            return False
-
-    wait_for("all brokers", lists_all_brokers)
     for name in names:
         client.create_topics([admin.NewTopic(name, partitions, len(cluster.brokers))])[name].result(PATIENCE_SECONDS)
 
@@ -118,13 +109,12 @@ def main():
     parser.add_argument("--brokers", type=int, default=1)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:
-        cluster = Cluster(os.path.abspath(options.program), directory, ["dmq.log.level=error"], options.brokers)
-        cluster.start()
+        settings = ["dmq.log.level=error", *ONE_REPLICA]
+        cluster = ScriptCluster(os.path.abspath(options.program), directory, settings, options.brokers)
         try:
             return 0 if {"scrape": scrape, "tail": tail}[options.what](cluster) else 1
         finally:
-            for broker in cluster.brokers:
-                broker.end()
+            cluster.kill_all()
 
 
 if __name__ == "__main__":

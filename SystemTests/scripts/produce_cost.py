@@ -19,7 +19,7 @@ import tempfile
 import time
 from dataclasses import dataclass, replace
 
-from brokers import Cluster
+from brokers import ScriptCluster
 from hostile import memory_kilobytes
 from monitoring_cost import cpu_seconds, create
 
@@ -63,7 +63,7 @@ def produce(setup, cluster, client, count):
 
 def write_back(directory):
     """Syncs all segments, and returns the CPU seconds that it took."""
-    paths = glob.glob(os.path.join(glob.escape(directory), "**", "*.log"), recursive=True)
+    paths = glob.glob(os.path.join(glob.escape(directory), "*", "**", "*.log"), recursive=True)
     began = time.process_time()
     for path in paths:
         with open(path, "rb") as segment:
@@ -75,8 +75,7 @@ def measure(setup, options):
     """Returns records per second, and of all nodes: CPU seconds, the same with write-back, and peak MiB."""
     with tempfile.TemporaryDirectory(dir=options.directory) as directory:
         settings = [f"dmq.ack.durability={setup.durability}", "dmq.log.level=error", *options.set]
-        cluster = Cluster(setup.program, directory, settings, setup.nodes, replication=[])
-        cluster.start()
+        cluster = ScriptCluster(setup.program, directory, settings, setup.nodes)
         create(cluster, [TOPIC], 6)
         produce(replace(setup, producers=1), cluster, options.client, options.records // 16)
         os.sync()
@@ -87,8 +86,7 @@ def measure(setup, options):
         result = (
             rate, seconds, seconds + write_back(directory),
             sum(memory_kilobytes(broker.process.pid, "VmHWM") for broker in cluster.brokers) / 1024)
-        for broker in cluster.brokers:
-            broker.kill()
+        cluster.kill_all()
     return result
 
 

@@ -9,7 +9,6 @@ survive a restart. Prints what was measured.
 import argparse
 import json
 import os
-import signal
 import struct
 import subprocess
 import sys
@@ -20,13 +19,13 @@ import confluent_kafka
 from confluent_kafka import admin
 
 import frames
-from brokers import Cluster, wait_for
-from kill import PATIENCE_SECONDS
+from brokers import KEEP_LEADERS, ONE_REPLICA, ScriptCluster
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "near"
 SETTINGS = [
     "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
-    "replica.high.watermark.checkpoint.interval.ms=200"]
+    "replica.high.watermark.checkpoint.interval.ms=200", *KEEP_LEADERS, *ONE_REPLICA]
 RATE = 2_000_000
 DELETE_RECORDS = 21
 RECORD, RECORDS = b"x" * 10_000, 1200
@@ -37,7 +36,7 @@ def say(text):
 
 
 def read(broker, path):
-    with urllib.request.urlopen(f"http://{broker.bootstrap}{path}", timeout=10) as answer:
+    with urllib.request.urlopen(f"http://{broker.bootstrap}{path}", timeout=PATIENCE_SECONDS) as answer:
         return answer.read().decode()
 
 
@@ -45,15 +44,6 @@ def metric(broker, name, *labels):
     """The sum of a metric's samples that have all `labels`."""
     lines = [line for line in read(broker, "/metrics").splitlines() if all(label in line for label in labels)]
     return sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith((name + " ", name + "{")))
-
-
-def online_count(broker):
-    """How many brokers are online as far as this one knows; 0 while it starts."""
-    try:
-        brokers = json.loads(read(broker, "/api/v1/metadata/brokers"))["brokers"]
-    except OSError:
-        return 0
-    return sum(broker["status"] == "ONLINE" for broker in brokers)
 
 
 def status(broker):
@@ -128,10 +118,10 @@ def check_rest(cluster):
         body = json.dumps({"records": [{"value": broker.bootstrap}]}).encode()
         request = urllib.request.Request(
             f"http://{broker.bootstrap}{path}", body, {"Content-Type": "application/json"})
-        with urllib.request.urlopen(request, timeout=10) as answer:
+        with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
             offset = json.loads(answer.read())["offset"]
         for reader in cluster.brokers:
-            found = json.loads(read(reader, f"{path}?offset={offset}&waitMs=5000"))
+            found = json.loads(read(reader, f"{path}?offset={offset}&waitMs=30000"))
             assert [record["value"] for record in found["records"]] == [broker.bootstrap], found
             end = json.loads(read(reader, f"{path}?timestamp=99999999999999"))
             assert end["nextOffset"] == offset + 1, end
@@ -141,23 +131,17 @@ def delete(cluster, offset):
     """Returns the low watermark."""
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
     place = confluent_kafka.TopicPartition(TOPIC, 0, offset)
-    return client.delete_records([place], request_timeout=30, operation_timeout=20)[place].result().low_watermark
+    return client.delete_records([place], request_timeout=90, operation_timeout=60)[place].result().low_watermark
 
 
 def check_deletion(cluster):
     began = time.monotonic()
     assert delete(cluster, 500) == 500
     say(f"records deleted on three replicas after {1000 * (time.monotonic() - began):.0f} ms")
-    process = cluster.brokers[2].process
-    process.send_signal(signal.SIGSTOP)
-    # On a busy machine its threads go on fetching for a moment.
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-    try:
+    with cluster.brokers[2].paused():
         # librdkafka might ask the paused broker for the leader, and wait until that broker is fenced.
         body = struct.pack(">i", 1) + frames.text_field(TOPIC) + struct.pack(">iiqi", 1, 0, 600, 500)
         code, = struct.unpack(">h", frames.request(cluster.brokers[0].bootstrap, DELETE_RECORDS, 0, body)[-2:])
-    finally:
-        process.send_signal(signal.SIGCONT)
     assert code == confluent_kafka.KafkaError.REQUEST_TIMED_OUT, code
     assert delete(cluster, 600) == 600
 
@@ -184,7 +168,7 @@ def check_lag(leader, missing):
     assert metric(leader, "dmq_replica_lag_seconds", *labels) > 0
 
 
-def check_high_watermark(cluster, directory):
+def check_high_watermark(cluster):
     """It is written while the brokers run, so that it survives SIGKILL."""
     path = f"/api/v1/storage/topics/{TOPIC}/partitions/0?timestamp=99999999999999"
 
@@ -195,14 +179,12 @@ def check_high_watermark(cluster, directory):
             return None
 
     def is_written(number):
-        with open(os.path.join(directory, str(number), "replication-offset-checkpoint"), encoding="utf-8") as file:
+        with open(cluster.data(number) / "replication-offset-checkpoint", encoding="utf-8") as file:
             return f"{TOPIC} 0 {before}" in file.read().splitlines()
 
     before = end()
-    wait_for("the checkpoints", lambda: all(is_written(number) for number in (1, 2, 3)), 20)
-    for broker in cluster.brokers:
-        broker.kill()
-    cluster.start()
+    wait_for("the checkpoints", lambda: all(is_written(number) for number in (1, 2, 3)))
+    cluster.crash()
     assert wait_for("a leader", end) == before
 
 
@@ -219,8 +201,6 @@ def check_throttle(program, cluster):
     set_rate(program, cluster, RATE)
     produce(cluster, [RECORD] * RECORDS)
     check_lag(cluster.brokers[0], RECORDS)
-    began = time.monotonic()
-    last.start()
     lags = []
 
     def is_back():
@@ -228,6 +208,9 @@ def check_throttle(program, cluster):
         lags.extend(f["missingRecords"] for f in found["followers"] if f["broker"] == 3 and f["missingRecords"])
         return 3 in found["isr"]
 
+    assert not is_back()
+    began = time.monotonic()
+    last.start()
     wait_for("broker 3 to be in sync", is_back)
     seconds, byte_count = time.monotonic() - began, len(RECORD) * RECORDS
     say(f"{byte_count / 1e6:.0f} MB in {seconds:.1f} s at {RATE / 1e6:.0f} MB/s; lags seen: {lags[:1]} to {lags[-1:]}")
@@ -245,21 +228,21 @@ def main():
     parser.add_argument("--program", required=True)
     parser.add_argument("--directory", required=True)
     arguments = parser.parse_args()
-    cluster = Cluster(arguments.program, arguments.directory, SETTINGS, 3)
-    for number, broker in enumerate(cluster.brokers):
-        broker.command += ["--set", f"broker.rack=rack-{number + 1}"]
-    cluster.start()
-    wait_for("three brokers", lambda: all(online_count(broker) == 3 for broker in cluster.brokers))
+    cluster = ScriptCluster(arguments.program, arguments.directory, SETTINGS, 3, starts=False)
+    for broker in cluster.brokers:
+        broker.settings["broker.rack"] = f"rack-{broker.number}"
+    cluster.start_all()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
     topic = admin.NewTopic(TOPIC, num_partitions=1, replica_assignment=[[1, 2, 3]], config={
         "min.insync.replicas": "2", "leader.replication.throttled.replicas": "*"})
     client.create_topics([topic])[TOPIC].result()
+    cluster.catch_up()
     check_nearest(cluster)
     check_rest(cluster)
     check_deletion(cluster)
     check_throttle(arguments.program, cluster)
-    check_high_watermark(cluster, arguments.directory)
-    return cluster.stop()
+    check_high_watermark(cluster)
+    return cluster.stop_all()
 
 
 if __name__ == "__main__":

@@ -23,12 +23,10 @@ import urllib.parse
 
 import confluent_kafka
 import confluent_kafka.admin
-import jsonschema
-import openapi_spec_validator
 
 CHECKS = {}
 TOPICS = "/api/v1/metadata/topics"
-PATIENCE_SECONDS = 20
+PATIENCE_SECONDS = 60
 
 
 def check(function):
@@ -83,6 +81,8 @@ class Document:
     def validate(self, value, schema):
         whole = dict(schema)
         whole["components"] = self.content["components"]
+        # Imported late, as it takes 0.3 s and every user of the harness imports this module.
+        import jsonschema
         jsonschema.Draft202012Validator(whole).validate(value)
 
 
@@ -157,6 +157,7 @@ def document(client):
     paths = client.document.content["paths"]
     names = [operation["operationId"] for methods in paths.values() for operation in methods.values()]
     expect(len(names), len(set(names)))
+    import openapi_spec_validator
     openapi_spec_validator.validate(client.document.content)
     for template, methods in paths.items():
         places = [part[1:-1] for part in template.split("/") if part.startswith("{")]

@@ -12,7 +12,8 @@ from confluent_kafka import admin
 
 import access
 import kill
-from brokers import wait_for
+from brokers import ScriptCluster
+from waiting import wait_for
 
 
 def shown(broker):
@@ -30,8 +31,7 @@ def run(options):
     # Clients without a certificate are let in, so that `shown` is one.
     settings = access.make_certificates(options.program, certificates)
     settings = ["ssl.client.auth=requested" if "client.auth" in setting else setting for setting in settings]
-    broker = kill.Broker(options.program, options.directory, settings)
-    broker.start()
+    broker = ScriptCluster(options.program, options.directory, settings, tls=access.http()[1]).brokers[0]
     client = admin.AdminClient(access.librdkafka(broker.bootstrap))
     client.create_topics([admin.NewTopic("numbers", kill.PARTITIONS)])["numbers"].result(kill.PATIENCE_SECONDS)
     load = kill.Load(broker.bootstrap, "numbers", b"idempotent", True)
@@ -54,8 +54,7 @@ def run(options):
     assert not load.failed, load.failed[:3]
     assert len(load.acknowledged) == load.sent
     kill.check(load, kill.read_all(broker.bootstrap, "numbers"), exactly_once=True)
-    broker.process.terminate()
-    assert broker.process.wait(kill.PATIENCE_SECONDS) == 0
+    assert broker.stop() == 0
 
 
 if __name__ == "__main__":

@@ -13,8 +13,8 @@ every acknowledged record must be there, and none of an idempotent producer twic
 """
 
 import argparse
-import signal
-import subprocess
+import contextlib
+import os
 import threading
 import time
 from collections import Counter
@@ -24,6 +24,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import namespaces
+from brokers import ScriptCluster
 from group_offsets import ask_coordinator
 from waiting import SHORT_PAUSE, wait_for
 
@@ -42,24 +43,23 @@ FAULTS = {
 }
 
 
-class Node:
-    def __init__(self, number, machines, options, directory):
-        self.number, self.machine = number, machines[number - 1]
-        host = self.machine.address
-        self.bootstrap = f"{host}:{BROKERS}"
-        voters = ",".join(f"{n + 1}@{one.address}:{CONTROLLERS}" for n, one in enumerate(machines))
-        settings = [
-            f"node.id={number}",
-            f"controller.quorum.voters={voters}",
-            f"listeners=PLAINTEXT://{self.bootstrap},CONTROLLER://{host}:{CONTROLLERS}",
-            "controller.listener.names=CONTROLLER",
-            "offsets.topic.num.partitions=6",
-            *options.set,
-        ]
-        command = [*self.machine.prefix, options.program, "server", "--data-dir", directory / f"{number}"]
-        with (directory / f"broker-{number}.log").open("ab") as log:
-            words = [word for setting in settings for word in ["--set", setting]]
-            self.process = subprocess.Popen([*command, *words], stdout=log, stderr=log)
+def start_cluster(machines, options, directory):
+    voters = ",".join(f"{machine.number}@{machine.address}:{CONTROLLERS}" for machine in machines)
+    settings = [
+        f"controller.quorum.voters={voters}",
+        "controller.listener.names=CONTROLLER",
+        "offsets.topic.num.partitions=6",
+        *options.set,
+    ]
+    cluster = ScriptCluster(options.program, directory, settings, 3, starts=False)
+    for node, machine in zip(cluster.brokers, machines, strict=True):
+        node.machine, node.program = machine, [*machine.prefix, options.program]
+        cluster.addresses[node.number] = f"{machine.address}:{BROKERS}"
+        node.settings["listeners"] = (
+            f"PLAINTEXT://{node.bootstrap},CONTROLLER://{machine.address}:{CONTROLLERS}"
+        )
+    cluster.start_all()
+    return cluster
 
 
 class Client(threading.Thread):
@@ -118,25 +118,17 @@ class Committer(Client):
         self.consumer.close()
 
 
-def admin_of(nodes):
-    return AdminClient({"bootstrap.servers": ",".join(node.bootstrap for node in nodes), "log_level": 0})
-
-
 def partitions(node):
     """The leader and the number of in-sync replicas of each partition, as one node knows them."""
-    # A client that is kept would ask other nodes too.
-    try:
-        found = admin_of([node]).list_topics(TOPIC, 1).topics[TOPIC].partitions
-    except KafkaException:
-        return {}
-    return {number: (partition.leader, len(partition.isrs)) for number, partition in found.items()}
+    found = node.cluster.http(node.number, f"/api/v1/metadata/topics/{TOPIC}")[1].get("partitions", [])
+    return [(partition["leader"], len(partition["isr"])) for partition in found]
 
 
-def count_brokers(node):
-    try:
-        return len(admin_of([node]).list_topics(timeout=1).brokers)
-    except KafkaException:
-        return 0
+def wait_for_preferred_leaders(nodes):
+    whole = [(node.number, 3) for node in nodes]
+    wait_for(
+        "the preferred leaders", lambda: all(partitions(one) == whole for one in nodes), PATIENCE_SECONDS
+    )
 
 
 def group_of(admin, node):
@@ -152,8 +144,11 @@ def group_of(admin, node):
 
 
 def inject(fault, victim, others, router):
+    """Returns a context, whose end ends the fault."""
+    lasting = contextlib.ExitStack()
+    lasting.callback(router.heal)
     if fault == "pause":
-        victim.process.send_signal(signal.SIGSTOP)
+        lasting.enter_context(victim.paused())
     for other in others[: 1 if fault == "bridge" else None]:
         if fault in ("isolate", "bridge", "one-way", "outbound"):
             for port in [BROKERS, CONTROLLERS] if fault == "outbound" else [None]:
@@ -165,6 +160,7 @@ def inject(fault, victim, others, router):
             for other in [victim, *others]:
                 if one is not other and (fault == "no-quorum" or victim in (one, other)):
                     router.drop(one.machine, other.machine, CONTROLLERS)
+    return lasting
 
 
 def read_all(bootstrap):
@@ -199,9 +195,9 @@ def check_records(bootstrap, writers):
     print(f"  {count} acknowledged, none lost; {repeats} repeated by the producer without idempotence")
 
 
-def run(fault, options, nodes, router):
-    wait_for("three brokers", lambda: all(count_brokers(node) == 3 for node in nodes), PATIENCE_SECONDS)
-    admin = admin_of(nodes)
+def run(fault, options, cluster, router):
+    nodes = cluster.brokers
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     topic = NewTopic(TOPIC, 3, replica_assignment=[[1, 2, 3], [2, 3, 1], [3, 1, 2]])
     admin.create_topics([topic])[TOPIC].result(PATIENCE_SECONDS)
     controller = admin.list_topics(timeout=PATIENCE_SECONDS).controller_id
@@ -219,8 +215,10 @@ def run(fault, options, nodes, router):
         client.start()
     wait_for("the first writes", lambda: all(len(client.times) > 10 for client in clients), PATIENCE_SECONDS)
 
+    wait_for_preferred_leaders(nodes)
+    logged = {node: len(cluster.log(node)) for node in cluster.nodes}
     began = time.monotonic()
-    inject(fault, victim, others, router)
+    lasting = inject(fault, victim, others, router)
     print(f"{fault}, {options.victim}: {FAULTS[fault]}")
     watched = clients
     if fault == "no-quorum":
@@ -228,10 +226,10 @@ def run(fault, options, nodes, router):
     else:
 
         def has_moved():
-            leaders = {leader for leader, _ in partitions(others[1]).values()}
+            leaders = {leader for leader, _ in partitions(others[1])}
             return len(leaders) == 2 and -1 not in leaders
 
-        wait_for("another leader", has_moved, PATIENCE_SECONDS, SHORT_PAUSE)
+        wait_for("another leader", has_moved, PATIENCE_SECONDS, 0.02)
         print(f"  new leader after {time.monotonic() - began:.2f} s")
     if fault == "pause":
         writers.append(Writer("new producer", others[1].bootstrap, led, True))
@@ -244,17 +242,18 @@ def run(fault, options, nodes, router):
         wait_for(client.name, lambda: client.has_worked_since(moved + 1), PATIENCE_SECONDS)  # noqa: B023
         print(f"  {client.name}: longest pause {client.longest_pause(began):.2f} s")
 
-    router.heal()
-    victim.process.send_signal(signal.SIGCONT)
+    lasting.close()
     healed = time.monotonic()
-    whole = {number: (number + 1, 3) for number in range(3)}
-    wait_for("the old leaders", lambda: all(partitions(node) == whole for node in nodes), PATIENCE_SECONDS)
+    wait_for_preferred_leaders(nodes)
     print(f"  all in sync and led as before {time.monotonic() - healed:.1f} s after the fault")
     for client in clients:
         client.ending.set()
     for client in clients:
         client.join()
     check_records(others[1].bootstrap, writers)
+    if fault == "no-quorum":
+        logs = "".join(cluster.log(node)[length:] for node, length in logged.items())
+        assert "steps down" not in logs and "broker demoted" not in logs, "a leader has given up"
 
 
 def main():
@@ -268,20 +267,12 @@ def main():
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="for all nodes")
     options = parser.parse_args()
     namespaces.enter()
+    os.environ["no_proxy"] = "*"
     machines, router = [namespaces.Machine(number) for number in (1, 2, 3)], namespaces.Router()
     for fault in options.fault or FAULTS:
-        directory = options.directory / fault
-        directory.mkdir(parents=True)
-        nodes = [Node(number, machines, options, directory) for number in (1, 2, 3)]
-        try:
-            run(fault, options, nodes, router)
-        finally:
-            for node in nodes:
-                node.process.kill()
-                node.process.wait()
-        if fault == "no-quorum":
-            logs = "".join(path.read_text() for path in directory.glob("*.log"))
-            assert "steps down" not in logs and "broker demoted" not in logs, "a leader has given up"
+        cluster = start_cluster(machines, options, options.directory / fault)
+        run(fault, options, cluster, router)
+        cluster.kill_all()
 
 
 if __name__ == "__main__":

@@ -10,22 +10,23 @@ transactions, a user, access control entries, a quota and a group.
 test_earlier_releases.py calls it; docs/internals/testing.md tells how a release is added.
 """
 
-import atexit
 import json
 import shutil
 import socket
 import subprocess
 import sys
+from pathlib import Path
 
 import confluent_kafka
 from confluent_kafka import TopicPartition
 
+from brokers import ScriptCluster
 from checks import confluent_admin_client
 from group_offsets import ask_coordinator, commit_offsets
-from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
-from ports import taking_turns
+from kill import NO_RECOVERY
+from ports import free_port, taking_turns
 from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
-from waiting import wait_for
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC, PARTITIONS, GROUP = "orders", range(3), "billing"
 USER, PASSWORD = "alice", "example-password"
@@ -51,61 +52,33 @@ def is_free(port):
     return True
 
 
-def free_ports(count):
-    ports = set()
-    while len(ports) < count:
-        ports.add(free_port())
-    return sorted(ports)
-
-
 class Nodes:
     """A cluster of one node for each port, with the data directories 1, 2, ... in `directory`."""
 
     def __init__(self, program, directory, ports):
-        self.program, self.directory, self.ports = program, directory, ports
-        self.sasl_ports = [port for port in free_ports(2 * len(ports)) if port not in ports][: len(ports)]
-        self.bootstrap = ",".join(f"127.0.0.1:{port}" for port in ports)
-        self.processes = {}
-        atexit.register(self.kill)
+        self.program, self.ports = program, ports
+        self.sasl_ports = [free_port() for _ in ports]
+        self.cluster = ScriptCluster(program, f"{directory}-logs", SETTINGS, len(ports), starts=False)
+        self.cluster.folder = Path(directory)
+        for node, port, sasl_port in zip(self.cluster.brokers, ports, self.sasl_ports, strict=True):
+            # The metadata log has the voters' addresses, so a stored cluster needs its own ports.
+            self.cluster.addresses[node.number] = f"127.0.0.1:{port}"
+            node.settings["listeners"] = (
+                f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{sasl_port}"
+            )
+        self.bootstrap = self.cluster.bootstrap
 
     def start(self, *numbers):
         """Starts these nodes, or all, and waits until the cluster is complete and healthy."""
-        # The metadata log has the voters' addresses, so a stored cluster needs its own ports.
-        numbers = numbers or range(1, len(self.ports) + 1)
+        numbers = numbers or self.cluster.founders
         own = [self.ports[number - 1] for number in numbers]
         wait_for(f"the ports {own} are free", lambda: all(is_free(port) for port in own))
-        voters = ",".join(f"{place + 1}@127.0.0.1:{port}" for place, port in enumerate(self.ports))
-        for number, port in zip(numbers, own, strict=True):
-            sasl_port = self.sasl_ports[number - 1]
-            listeners = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{sasl_port}"
-            command = [self.program, "server", "--data-dir", f"{self.directory}/{number}"]
-            for setting in (
-                f"node.id={number}",
-                f"listeners={listeners}",
-                f"controller.quorum.voters={voters}",
-                *SETTINGS,
-            ):
-                command += ["--set", setting]
-            with open(f"{self.directory}.{number}.log", "ab") as log:
-                self.processes[number] = subprocess.Popen(command, stdout=log, stderr=log)
+        self.cluster.start(*numbers)
         wait_for("the cluster is healthy", self.is_healthy)
 
     def is_healthy(self):
-        for number, process in self.processes.items():
-            if process.poll() is not None:
-                with open(f"{self.directory}.{number}.log", errors="replace") as log:
-                    sys.exit(f"node {number} has ended:\n{''.join(log.readlines()[-20:])}")
-        if self.run("cluster", "health").returncode != 0:
-            return False
-        return len(self.run("broker", "list", "--json").stdout.splitlines()) == len(self.ports)
-
-    def kill(self, *numbers):
-        """Kills these nodes, or all, at the same time."""
-        ended = [self.processes.pop(number) for number in numbers or list(self.processes)]
-        for process in ended:
-            process.kill()
-        for process in ended:
-            process.wait()
+        is_complete = all(self.cluster.online_count(node) == len(self.ports) for node in self.cluster.nodes)
+        return is_complete and self.run("cluster", "health").returncode == 0
 
     def run(self, *words, text=None):
         return subprocess.run(
@@ -224,7 +197,7 @@ def read(nodes, like):
 
 
 def record(program, scratch, release):
-    nodes = Nodes(program, f"{scratch}/stored", free_ports(3))
+    nodes = Nodes(program, f"{scratch}/stored", [free_port() for _ in range(3)])
     nodes.start()
     nodes.dmq("topic", "create", TOPIC, "-p", str(len(PARTITIONS)), "-r", "3")
     nodes.dmq("user", "add", USER, "--password-file", "-", text=f"{PASSWORD}\n")
@@ -232,7 +205,7 @@ def record(program, scratch, release):
         nodes.dmq("acl", "add", USER, *entry)
     nodes.dmq("quota", "set", "--user", USER, "consumer_byte_rate=5MB")
     write_transactions(nodes, range(5))
-    nodes.kill(1)
+    nodes.cluster.stop(1, kills=True)
     write_transactions(nodes, range(5, 10))
     nodes.start(1)
     write_transactions(nodes, range(10, 15))
@@ -246,7 +219,7 @@ def record(program, scratch, release):
     wait_for_markers(nodes, 14)
     content = read(nodes, {})
     nodes.dmq("backup", f"{scratch}/stored/backup")
-    nodes.kill()
+    nodes.cluster.kill_all()
     pack(f"{scratch}/stored", f"{release}/cluster.tar.zst", "stored")
     with open(f"{release}/cluster.json", "w") as file:
         json.dump({"ports": nodes.ports, "content": content}, file, sort_keys=True)
@@ -276,7 +249,7 @@ def renumbered(content):
 
 def restore(program, backup, content):
     """The differences between a new node that gets the backup, and the cluster that had `content`."""
-    node = Nodes(program, f"{backup}-restored", free_ports(1))
+    node = Nodes(program, f"{backup}-restored", [free_port()])
     node.start()
     node.dmq("restore", backup, "--check")
     done = node.run("restore", backup)
@@ -287,7 +260,7 @@ def restore(program, backup, content):
         **{name: read_list(node, name, content[name]) for name in ("acl", "quota")},
     }
     node.expect_no_damage()
-    node.kill()
+    node.cluster.kill_all()
     return differences(renumbered(content), found, backup.rsplit("/", 1)[1])
 
 
@@ -309,7 +282,7 @@ def compare(program, scratch, release):
         later = read(nodes, expected)
         nodes.dmq("backup", continued)
         nodes.expect_no_damage()
-        nodes.kill()
+        nodes.cluster.kill_all()
     faults += restore(program, backup, expected)
     faults += restore(program, continued, later)
     sys.exit("\n".join(faults) or None)

@@ -12,25 +12,19 @@ import time
 import confluent_kafka
 from confluent_kafka import admin
 
-from brokers import Cluster, wait_for
+from brokers import ScriptCluster
 from collector import Collector, attributes
 from console import text_field
 from issuer import openssl
-from kill import PATIENCE_SECONDS, free_port
 from monitoring import page, produce, read, samples
+from ports import free_port
+from waiting import PATIENCE_SECONDS, wait_for
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 
 
 def start(options, name, settings):
-    cluster = Cluster(options.program, f"{options.directory}/{name}", ["dmq.lanes=2", *settings])
-    cluster.log_beside(f"{options.directory}/{name}")
-    cluster.start()
-    return cluster
-
-
-def log(cluster):
-    return pathlib.Path(cluster.brokers[0].log.name).read_text()
+    return ScriptCluster(options.program, f"{options.directory}/{name}", ["dmq.lanes=2", *settings])
 
 
 def producer(cluster, name, **settings):
@@ -153,7 +147,7 @@ def check_refusals(cluster, collector):
     wait_for("another attempt", lambda: repeated[0] in collector.spans)
     assert dropped[0] not in collector.spans
     assert samples(cluster, "dmq_otlp_items_total")["traces", "dropped"] == len(dropped)
-    assert "status 400: no room" in log(cluster)
+    assert "status 400: no room" in cluster.log(1)
 
 
 def check_stall(cluster, collector):
@@ -185,10 +179,10 @@ def check_without_collector(options):
         cluster = start(options, name, [*settings, "dmq.otlp.traces.sample.ratio=1"])
         produce(cluster, "orders", 10)
         if settings:
-            wait_for("the warning", lambda: "OTLP export failed" in log(cluster))
+            wait_for("the warning", lambda: "OTLP export failed" in cluster.log(1))
         libraries = pathlib.Path(f"/proc/{cluster.brokers[0].process.pid}/maps").read_text()
         assert ("libcurl" in libraries) == bool(settings)
-        assert cluster.stop() == 0
+        assert cluster.stop_all() == 0
 
 
 def main():
@@ -213,7 +207,7 @@ def main():
         check_stall(cluster, collector)
     finally:
         assert not collector.faults, collector.faults
-    assert cluster.stop() == 0
+    assert cluster.stop_all() == 0
     check_without_collector(options)
 
 

@@ -25,7 +25,7 @@ import confluent_kafka.admin
 import kafka
 import kafka.errors
 import kafka.net.sasl.oauth
-from kill import Broker
+from brokers import single_node
 from records import PATIENCE_SECONDS
 
 USER = ("alice", "wonder")
@@ -109,7 +109,7 @@ def kcat(target, topic):
             raise PermissionError(done.stderr)
         return done.stdout
 
-    run(["-L", "-m", "5"])
+    run(["-L", "-m", str(PATIENCE_SECONDS if target.is_good else 5)])
     run(["-P", "-t", topic], "hello\n")
     return run(["-C", "-t", topic, "-e", "-o", "beginning"]).strip()
 
@@ -233,13 +233,23 @@ def issue(directory, seconds):
     return f"{directory}/short.pem", end
 
 
-def expire(program, directory):
-    path, end = issue(directory, 5)
-    broker = Broker(program, os.path.join(directory, "data"), [
+def start_before_expiry(program, directory, seconds=4):
+    """A broker refuses to start with an expired certificate. If the machine is too slow, the next one lasts longer."""
+    path, end = issue(directory, seconds)
+    broker = single_node(program, os.path.join(directory, "node"), [
         f"ssl.keystore.location={path}", f"ssl.truststore.location={directory}/ca.pem"])
-    listen = broker.command.index("--listen")
-    broker.command[listen:listen + 2] = ["--set", f"listeners=SSL://{broker.bootstrap}"]
-    broker.start()
+    broker.settings["listeners"] = f"SSL://{broker.bootstrap}"
+    try:
+        broker.cluster.start_all()
+    except AssertionError:
+        if seconds > PATIENCE_SECONDS or "the certificate has expired" not in broker.cluster.log(1):
+            raise
+        return start_before_expiry(program, directory, 4 * seconds)
+    return broker, end
+
+
+def expire(program, directory):
+    broker, end = start_before_expiry(program, directory)
     time.sleep(max(end - time.time(), 0) + 1)
     target = Target(broker.bootstrap, "SSL", f"{directory}/ca.pem").bad()
     for name, client in CLIENTS.items():
@@ -273,7 +283,7 @@ def main(name, protocol, bootstrap, ca):
         except PermissionError as error:
             print(f"{what}: {error}")
             assert "certificate" in str(error).lower(), error
-            assert time.monotonic() - began < 10, "the error came late"
+            assert time.monotonic() - began < PATIENCE_SECONDS / 2, "the error came late"
         else:
             raise AssertionError(f"a broker with {what} was accepted")
 

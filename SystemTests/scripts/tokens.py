@@ -18,9 +18,9 @@ import confluent_kafka
 import kafka
 import kafka.errors
 import kafka.net.sasl.oauth
-from brokers import wait_for
+from brokers import ScriptCluster, by_name, single_node
 from issuer import CLIENT, Issuer, Key
-from kill import PATIENCE_SECONDS, Broker
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "events"
 MODULE = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
@@ -173,18 +173,18 @@ def session(issuer, broker, directory):
         "oauth_cb": lambda _: (issuer.token("alice", seconds=8), time.time() + 5)})
     delivered = []
     end = time.monotonic() + 16
-    while time.monotonic() < end:
+    while time.monotonic() < end or len(delivered) <= 50:
         producer.produce(TOPIC, b"hello", on_delivery=lambda error, _: delivered.append(error))
         producer.poll(0.05)
     assert producer.flush(PATIENCE_SECONDS) == 0
-    assert len(delivered) > 50 and not any(delivered), delivered
+    assert not any(delivered), delivered
     assert not errors, errors
 
 
 def commands(issuer, broker, directory):
     """dmq's own commands, with a token from a file, from the endpoint, and in the login configuration."""
     def run(*pairs):
-        command = [broker.command[0], "topic", "list", "-b", broker.bootstrap, "--timeout", "10s"]
+        command = [*broker.program, "topic", "list", "-b", broker.bootstrap, "--timeout", "60s"]
         for pair in ["sasl.mechanism=OAUTHBEARER", *pairs]:
             command += ["-X", pair]
         done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
@@ -221,10 +221,7 @@ def rest(issuer, broker, directory):
             return error.code, error.headers["WWW-Authenticate"], error.read().decode()
 
     # A node that has just started is not ready yet.
-    end = time.monotonic() + PATIENCE_SECONDS
-    while (answer := ask(issuer.token("alice"))) != 200:
-        assert time.monotonic() < end, answer
-        time.sleep(0.1)
+    wait_for("a request with a token", lambda: ask(issuer.token("alice")) == 200)
     assert ask(None)[0] == 401
     status, header, body = ask(issuer.token("alice", seconds=-60))
     assert status == 401 and header.startswith("Bearer") and "expired" in body, (status, header, body)
@@ -232,19 +229,17 @@ def rest(issuer, broker, directory):
 
 def cluster(issuer, broker, directory):
     """Nodes authenticate at each other with tokens of the issuer's endpoint."""
-    brokers = [Broker(broker.command[0], os.path.join(directory, f"node-{number}"), []) for number in (1, 2, 3)]
-    voters = ",".join(f"{number + 1}@{one.bootstrap}" for number, one in enumerate(brokers))
-    for number, one in enumerate(brokers):
+    nodes = ScriptCluster(*broker.program, os.path.join(directory, "cluster"), count=3, starts=False)
+    for one in nodes.brokers:
         settings = secured(issuer, one) + [
-            f"node.id={number + 1}", f"controller.quorum.voters={voters}",
             "sasl.mechanism.inter.broker.protocol=OAUTHBEARER", "sasl.mechanism.controller.protocol=OAUTHBEARER",
             f"sasl.oauthbearer.token.endpoint.url={issuer.url}/token",
             f'listener.name.clients.oauthbearer.sasl.jaas.config={MODULE} clientId="{CLIENT[0]}"'
             f' clientSecret="{CLIENT[1]}";']
-        configure(one, settings)
-        one.start()
-    assert confluent(brokers[0].bootstrap, issuer.token("alice")) == "hello"
-    assert max(abs(one.stop()) for one in brokers) == 0
+        one.settings = by_name(settings)
+    nodes.start(*nodes.founders)
+    assert confluent(nodes.brokers[0].bootstrap, issuer.token("alice")) == "hello"
+    assert nodes.stop_all() == 0
 
 
 def secured(issuer, broker):
@@ -252,14 +247,6 @@ def secured(issuer, broker):
         f"listeners=CLIENTS://{broker.bootstrap}", "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT",
         "sasl.enabled.mechanisms=OAUTHBEARER", f"sasl.oauthbearer.jwks.endpoint.url={issuer.url}/keys",
         "sasl.oauthbearer.expected.audience=dmq", f"sasl.oauthbearer.expected.issuer={issuer.url}"]
-
-
-def configure(broker, settings):
-    """Replaces the listener without authentication."""
-    listen = broker.command.index("--listen")
-    del broker.command[listen:listen + 2]
-    for setting in settings:
-        broker.command += ["--set", setting]
 
 
 CASES = {
@@ -280,12 +267,12 @@ def main():
         return
     os.makedirs(arguments.directory, exist_ok=True)
     issuer = Issuer(arguments.directory)
-    broker = Broker(arguments.program, os.path.join(arguments.directory, "data"), [])
+    broker = single_node(arguments.program, arguments.directory)
     settings = secured(issuer, broker)
     if arguments.case == "kcat":
         settings = [setting for setting in settings if not setting.startswith("sasl.oauthbearer")] + [
             f'listener.name.clients.oauthbearer.sasl.jaas.config={MODULE} unsecuredValidatorRequiredScope="write";']
-    configure(broker, settings)
+    broker.settings = by_name(settings)
     broker.start()
     CASES[arguments.case](issuer, broker, arguments.directory)
     assert broker.stop() == 0

@@ -19,6 +19,7 @@ seen:
 
 import argparse
 import asyncio
+import contextlib
 import faulthandler
 import os
 import random
@@ -32,8 +33,9 @@ import confluent_kafka
 from confluent_kafka import admin
 
 import access
-from brokers import Cluster
-from kill import NO_RECOVERY, PATIENCE_SECONDS, delivered_offset
+from brokers import ONE_REPLICA, ScriptCluster
+from kill import NO_RECOVERY, delivered_offset
+from waiting import PATIENCE_SECONDS, TimedOut, wait_for
 
 OUTPUT, OUTPUT_PARTITIONS = "output", 3
 TIMEOUT_MS = 8000
@@ -443,12 +445,9 @@ def read_all(bootstrap):
     """Reads all there is, and nothing that comes later."""
     reader = Reader(bootstrap)
     reader.start()
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while len(reader.at_end) < OUTPUT_PARTITIONS and time.monotonic() < deadline:
-        time.sleep(0.1)
+    wait_for("the ends of the output", lambda: len(reader.at_end) == OUTPUT_PARTITIONS)
     reader.is_stopping = True
     reader.join()
-    assert len(reader.at_end) == OUTPUT_PARTITIONS, "the ends of the output are not reached"
     return reader.seen
 
 
@@ -489,10 +488,9 @@ class Session:
         """Waits until all inputs are processed."""
         self.load.is_stopping = True
         self.load.join()
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while self.is_behind() and time.monotonic() < deadline:
-            time.sleep(0.2)
-            self.look()
+        # The verdict says what is missing.
+        with contextlib.suppress(TimedOut):
+            wait_for("the last outputs", lambda: self.look() or not self.is_behind())
 
     def stop(self):
         self.load.is_stopping = True
@@ -515,8 +513,7 @@ class Session:
 
 def torture(options):
     generator = random.Random(options.seed)
-    cluster = Cluster(options.program, options.directory, SETTINGS, options.brokers)
-    cluster.start()
+    cluster = ScriptCluster(options.program, options.directory, SETTINGS + ONE_REPLICA, options.brokers)
     session = Session(options, cluster.bootstrap)
     counts = {"killed": 0, "paused": 0}
     deadline = time.monotonic() + options.seconds
@@ -528,19 +525,19 @@ def torture(options):
             if chance < 0.75 or options.no_kill_broker:
                 session.kill(generator)
             elif chance < 0.9 or options.brokers == 1:
-                broker = cluster.kill(generator)
+                broker = cluster.kill_one(generator)
                 time.sleep(generator.uniform(0, 0.5))
                 broker.start()
                 counts["killed"] += 1
             else:
-                cluster.pause(generator, generator.uniform(0.5, options.pause))
+                cluster.pause_one(generator, generator.uniform(0.5, options.pause))
                 counts["paused"] += 1
         session.finish()
     finally:
         session.stop()
     problems = session.judge()
     print("brokers:", counts)
-    status = cluster.stop()
+    status = cluster.stop_all()
     assert not problems, f"{len(problems)} problems"
     assert status == 0, f"the broker ended with status {status}"
 

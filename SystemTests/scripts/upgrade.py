@@ -26,10 +26,9 @@ import access
 import groups
 import kill
 import transactions
-from brokers import Cluster, wait_for
-
-sys.path.append(os.path.dirname(sys.path[0]))
+from brokers import ScriptCluster
 from scripts.streams_members import UNSUPPORTED_VERSION, StreamsMember, counting
+from waiting import wait_for
 
 NUMBERS = "kills"
 SETTINGS = groups.SETTINGS + transactions.SETTINGS[1:]
@@ -56,7 +55,7 @@ class Upgrade:
             return done.returncode == 0
 
         try:
-            wait_for("dmq cluster health", is_healthy)
+            wait_for("dmq cluster health", is_healthy, pause=0.2)
         except AssertionError:
             print(said[0])
             raise
@@ -80,7 +79,7 @@ class Upgrade:
             begin = time.monotonic()
             status = broker.stop()
             assert status == 0, f"node {number} stopped with status {status}"
-            broker.command[0] = program
+            broker.program = [program]
             broker.start()
             self.wait_until_healthy()
             print(f"{name}: node {number} after {time.monotonic() - begin:.1f} s", flush=True)
@@ -112,13 +111,13 @@ class Upgrade:
             return
         broker = self.cluster.brokers[0]
         assert broker.stop() == 0
-        command = [self.options.earlier, *broker.command[1:]]
+        broker.program, logged = [self.options.earlier], len(self.cluster.log(1))
         refusal = "this broker cannot register"
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as earlier:
-            found = any(refusal in line for line in earlier.stderr)
-            earlier.terminate()
-            earlier.stderr.read()
-        assert found, f"the earlier release has ended without the message that {refusal}"
+        self.cluster.launch(1)
+        wait_for("the refusal", lambda: broker.process.poll() is not None or refusal in self.cluster.log(1)[logged:])
+        broker.stop()
+        assert refusal in self.cluster.log(1)[logged:], f"the earlier release has ended without the message that {refusal}"
+        broker.program = [self.options.program]
         print(f"the earlier release cannot join with metadata.version {newest}")
         broker.start()
         self.wait_until_healthy()
@@ -133,9 +132,7 @@ class Upgrade:
 
 
 def run(options):
-    cluster = Cluster(options.earlier, options.directory, SETTINGS, NODES, replication=["num.partitions=3"])
-    cluster.log_beside(options.directory)
-    cluster.start()
+    cluster = ScriptCluster(options.earlier, options.directory, SETTINGS + ["num.partitions=3"], NODES)
     upgrade = Upgrade(options, cluster)
     upgrade.wait_until_healthy()
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
@@ -171,7 +168,7 @@ def run(options):
     scrub = upgrade.dmq("cluster", "scrub", "--json")
     assert scrub.returncode == 0, scrub
     assert not any(node["foundCount"] for node in json.loads(scrub.stdout)["nodes"]), scrub.stdout
-    status = cluster.stop()
+    status = cluster.stop_all()
     assert not problems, f"{len(problems)} problems"
     assert status == 0, f"a broker ended with status {status}"
 

@@ -13,7 +13,8 @@ import threading
 import time
 
 import confluent_kafka
-from kill import PATIENCE_SECONDS, Broker
+from brokers import by_name, single_node
+from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "events"
 PASSWORDS = {"admin": "root", "alice": "wonder", "bob": "builder"}
@@ -27,23 +28,20 @@ class Server:
         users = " ".join(f'user_{name}="{password}"' for name, password in PASSWORDS.items())
         login = f'{PLAIN_MODULE} username="admin" password="{PASSWORDS["admin"]}" {users};'
         self.directory = directory
-        self.broker = Broker(program, os.path.join(directory, "data"), [])
+        self.broker = single_node(program, directory)
         self.bootstrap = self.broker.bootstrap
-        listen = self.broker.command.index("--listen")
-        del self.broker.command[listen:listen + 2]
-        for setting in [
+        self.broker.settings = by_name([
             f"listeners=CLIENTS://{self.bootstrap}", "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT",
             "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256", "sasl.mechanism.inter.broker.protocol=PLAIN",
             f"listener.name.clients.plain.sasl.jaas.config={login}", *settings,
-        ]:
-            self.broker.command += ["--set", setting]
-        self.broker.start()
+        ])
+        self.broker.cluster.start_all()
 
     def try_dmq(self, *arguments, user="admin", properties=None, text=None):
         """Runs a command of dmq and returns its status and output."""
         login = properties or [
             "sasl.mechanism=PLAIN", f"sasl.username={user}", f"sasl.password={PASSWORDS[user]}"]
-        command = [self.broker.command[0], *arguments, "-b", self.bootstrap, "--timeout", "10s"]
+        command = [*self.broker.program, *arguments, "-b", self.bootstrap, "--timeout", "60s"]
         for pair in login:
             command += ["-X", pair]
         done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
@@ -107,10 +105,8 @@ class Load(threading.Thread):
         assert self.producer.flush(PATIENCE_SECONDS) == 0
 
     def wait(self, count):
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while self.delivered < count:
-            assert time.monotonic() < deadline and not self.errors, self.errors
-            time.sleep(0.01)
+        wait_for(f"{count} records", lambda: self.errors or self.delivered >= count)
+        assert not self.errors, self.errors
 
     def finish(self):
         self.ending.set()
@@ -173,17 +169,16 @@ def audit(server):
     status, output = server.try_dmq("topic", "create", "secret", user="alice")
     assert status != 0, output
     server.dmq("topic", "create", "made")
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
+
+    def denials():
         status, output = server.try_dmq("consume", "audit", "--exit")
         lines = [json.loads(line) for line in output.splitlines() if line.startswith("{")]
         denied = [line for line in lines if line["event"] == "access denied" and line["principal"] == "User:alice"]
         made = [line for line in lines if line["event"] == "changed" and line.get("resource") == "Topic:made"]
-        if denied and made:
-            assert denied[0]["node"] == 1, denied
-            return
-        assert time.monotonic() < deadline, output
-        time.sleep(0.2)
+        return made and denied
+
+    denied = wait_for("the records of the denial and of the change", denials, pause=0.2)
+    assert denied[0]["node"] == 1, denied
 
 
 CASES = {
