@@ -66,7 +66,7 @@ def run(options):
         options.program, options.directory, settings + ["num.partitions=3"], 3, links=links, tls=access.http()[1])
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
     client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
-    load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)
+    load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True, burst=kill.PARTITIONS)
     load.start()
     atexit.register(report, options, cluster)
     group = groups.Session(options, cluster.bootstrap, ["kafka-python", "confluent"])

@@ -27,11 +27,13 @@ NO_RECOVERY = {"metadata.recovery.strategy": "none"}
 
 
 class Load(threading.Thread):
-    """Writes numbered records until told to end; knows which were acknowledged, and where."""
+    """Writes numbered records until told to end; knows which were acknowledged, and where.
 
-    def __init__(self, bootstrap, topic, name, idempotent):
+    It sends `burst` records each millisecond at most."""
+
+    def __init__(self, bootstrap, topic, name, idempotent, burst=50):
         super().__init__(daemon=True)
-        self.topic, self.label = topic, name
+        self.topic, self.label, self.burst = topic, name, burst
         self.ending = threading.Event()
         self.acknowledged = {}
         self.failed = []
@@ -56,7 +58,7 @@ class Load(threading.Thread):
                 self.sent -= 1
                 self.producer.poll(0.01)
             self.producer.poll(0)
-            if number % 50 == 0:
+            if number % self.burst == 0:
                 time.sleep(0.001)
         assert self.producer.flush(PATIENCE_SECONDS) == 0, "records are neither delivered nor given up"
 

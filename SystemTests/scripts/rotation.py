@@ -34,7 +34,7 @@ def run(options):
     broker = ScriptCluster(options.program, options.directory, settings, tls=access.http()[1]).brokers[0]
     client = admin.AdminClient(access.librdkafka(broker.bootstrap))
     client.create_topics([admin.NewTopic("numbers", kill.PARTITIONS)])["numbers"].result(kill.PATIENCE_SECONDS)
-    load = kill.Load(broker.bootstrap, "numbers", b"idempotent", True)
+    load = kill.Load(broker.bootstrap, "numbers", b"idempotent", True, burst=kill.PARTITIONS)
     load.start()
     for number in range(options.rounds):
         before, count = shown(broker), len(load.acknowledged)

@@ -20,12 +20,13 @@ from pathlib import Path
 import confluent_kafka
 from confluent_kafka import TopicPartition
 
+from archives import pack, unpack
 from brokers import ScriptCluster
 from checks import confluent_admin_client
 from group_offsets import ask_coordinator, commit_offsets
 from kill import NO_RECOVERY
 from ports import free_port, taking_turns
-from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
+from stored_data import FIRST_TIMESTAMP, differences
 from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC, PARTITIONS, GROUP = "orders", range(3), "billing"

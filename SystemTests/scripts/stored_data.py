@@ -12,22 +12,28 @@ test_earlier_releases.py calls them; docs/internals/testing.md tells how a relea
 import base64
 import json
 import sys
-import tarfile
 import time
+import urllib.request
 
 import confluent_kafka
-import zstandard
+from archives import pack, unpack
 from checks import confluent_admin_client, create, eventually
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource, ConfigSource
 from group_offsets import ask_coordinator
-from interfaces import rest
 from records import CODECS, PATIENCE_SECONDS
 
 FIRST_TIMESTAMP = 1_700_000_000_000
 GROUPS = {"group-classic": "classic", "group-consumer": "consumer"}
 TRANSACTIONAL_ID = "released-1"
 KEYS = "/api/v1/coordination/keys"
+
+
+def rest(bootstrap, path, body=None, method="GET"):
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(f"http://{bootstrap}{path}", data=data, method=method)
+    with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
+        return answer.read().decode()
 
 
 def produce(producer, topic, records):
@@ -215,17 +221,6 @@ def compare(bootstrap, path):
     ends = {place: end for place, (_, end) in expected["offsets"].items()}
     faults += differences(ends, append(bootstrap, ends), "next offset")
     sys.exit("\n".join(faults) or None)
-
-
-def pack(directory, archive, name="data"):
-    compressor = zstandard.ZstdCompressor(level=19)
-    with zstandard.open(archive, "wb", cctx=compressor) as file, tarfile.open(fileobj=file, mode="w|") as tar:
-        tar.add(directory, name)
-
-
-def unpack(archive, directory):
-    with zstandard.open(archive, "rb") as file, tarfile.open(fileobj=file, mode="r|") as tar:
-        tar.extractall(directory)
 
 
 if __name__ == "__main__":

@@ -8,8 +8,7 @@ Each state of the cluster also creates a topic and writes to it. In the end no a
 there twice.
 
 After `dmq cluster features --set metadata.version` a node of the earlier release must not join, if that does not support
-the version. If the earlier release has no streams groups, they must be refused until `streams.version` is switched on, so that
-nothing is stored that it cannot read.
+the version.
 """
 
 import argparse
@@ -27,7 +26,7 @@ import groups
 import kill
 import transactions
 from brokers import ScriptCluster
-from scripts.streams_members import UNSUPPORTED_VERSION, StreamsMember, counting
+from scripts.streams_members import StreamsMember, counting
 from waiting import wait_for
 
 NUMBERS = "kills"
@@ -86,18 +85,9 @@ class Upgrade:
             self.use_topic(f"{name}-{number}")
             time.sleep(self.options.seconds)
 
-    def expect_no_streams_groups(self):
-        assert self.feature("streams.version")["level"] == 0, "the upgrade has switched streams groups on"
-        for broker in self.cluster.brokers:
-            answer = StreamsMember(broker.bootstrap, counting(NUMBERS)).beat()
-            assert answer.code == UNSUPPORTED_VERSION, answer
-        assert "streams" not in self.dmq("group", "list").stdout
-
     def use_streams_groups(self):
-        done = self.dmq("cluster", "features", "--set", "streams.version=1")
-        assert done.returncode == 0, done.stdout + done.stderr
         member = StreamsMember(self.cluster.brokers[0].bootstrap, counting(NUMBERS))
-        wait_for("the feature", lambda: member.beat().code == 0)
+        wait_for("the coordinator", lambda: member.beat().code == 0)
         wait_for("tasks", member.run)
         member.leave()
 
@@ -124,11 +114,8 @@ class Upgrade:
 
     def newest_version(self):
         """The newest metadata version that all nodes support."""
-        return self.feature("metadata.version")["newest"]
-
-    def feature(self, name):
         lines = self.dmq("cluster", "features", "--json").stdout.splitlines()
-        return next((one for one in map(json.loads, lines) if one["name"] == name), {"level": 0})
+        return next(one["newest"] for one in map(json.loads, lines) if one["name"] == "metadata.version")
 
 
 def run(options):
@@ -138,7 +125,6 @@ def run(options):
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
     client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
     upgrade.earlier_newest = upgrade.newest_version()
-    has_streams_groups = upgrade.feature("streams.version")["level"] > 0
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)
     load.start()
     group = groups.Session(options, cluster.bootstrap, ["kafka-python", "confluent"])
@@ -146,8 +132,6 @@ def run(options):
     try:
         upgrade.use_topic("before")
         upgrade.roll(options.program, "upgrade")
-        if not has_streams_groups:
-            upgrade.expect_no_streams_groups()
         upgrade.roll(options.earlier, "rollback")
         upgrade.roll(options.program, "upgrade-again")
         upgrade.finalize()
