@@ -5,6 +5,7 @@ host.py CASE --program DMQ --directory DIRECTORY
 
 import argparse
 import os
+import select
 import socket
 import ssl
 import subprocess
@@ -131,7 +132,6 @@ def silent_issuer(program, directory):
     """The issuer of one listener takes requests and never answers. That of another is asked meanwhile."""
     issuer = Issuer(directory)
     silent = socket.create_server(("127.0.0.1", 0))
-    silent.settimeout(PATIENCE_SECONDS)
     other = f"127.0.0.1:{free_port()}"
 
     def settings(broker):
@@ -143,21 +143,32 @@ def silent_issuer(program, directory):
         ]
 
     broker = start(program, directory, settings)
-    request, _ = silent.accept()
-    given_up = threading.Event()
-
-    def watch():
-        while request.recv(4096):
-            pass
-        given_up.set()
-
-    threading.Thread(target=watch, daemon=True).start()
     assert final_status(broker.bootstrap, issuer.token("alice")) == 200
-    # A new key needs a request to the issuer, in whichever order the first two were sent.
-    issuer.replace_key()
-    wait_for("the new key", lambda: status(broker.bootstrap, issuer.token("alice")) == 200)
-    assert not given_up.is_set(), "the login has waited for the issuer of another listener"
-    request.shutdown(socket.SHUT_RDWR)
+
+    def is_asked():
+        """A login at the other listener makes the broker ask the silent issuer again."""
+        if select.select([silent], [], [], 1)[0]:
+            return True
+        threading.Thread(target=status, args=[other, issuer.token("alice")], daemon=True).start()
+        return False
+
+    def logs_in_beside_a_waiting_request():
+        wait_for("a request to the silent issuer", is_asked)
+        with silent.accept()[0] as request:
+            # A new key needs a request to the issuer, in whichever order the first two were sent.
+            issuer.replace_key()
+            wait_for("the new key", lambda: status(broker.bootstrap, issuer.token("alice")) == 200)
+            try:
+                while request.recv(4096, socket.MSG_DONTWAIT):
+                    pass
+            except BlockingIOError:
+                return True
+            return False
+
+    # On a slow machine the broker gives a request up meanwhile.
+    is_served = any(logs_in_beside_a_waiting_request() for _ in range(4))
+    assert is_served, "the login has waited for the issuer of another listener"
+    silent.close()
     assert broker.stop() == 0
 
 

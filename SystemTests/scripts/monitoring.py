@@ -200,7 +200,8 @@ def ask_all(address, count):
     rates = f"rate(dmq_requests_total{{lane='0'}}[{RATE_INTERVAL}])"
     wait_for("two scrapes of each broker", lambda: len(ask(rates)) == count)
     for file, query in queries():
-        assert ask(query) or "dmq_remote_" in query, f"{file}: no data for {query}"
+        # A scrape that takes too long leaves no samples until the next one.
+        wait_for(f"{file}: data for {query}", lambda: ask(query) or "dmq_remote_" in query)
 
 
 def main():

@@ -48,7 +48,6 @@ def free_port() -> int:
     with open("/proc/sys/net/ipv4/ip_local_port_range") as bounds:
         first = int(bounds.read().split()[0])
     while True:
-        # Tests/CommandTests may run at the same time, and uses ports from 20,000.
         port = random.SystemRandom().randrange(10_000, min(first, 19_990))
         if reserve(port):
             return port
