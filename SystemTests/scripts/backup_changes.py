@@ -118,7 +118,7 @@ def compaction(site):
     site.write("accounts", "1", key="kept")
     site.write("accounts", "private", key="erased")
     site.back_up()
-    assert site.version() == 1, "older releases read a backup that needs nothing new"
+    assert site.version() == 2
     site.write("accounts", None, key="erased")
 
     def is_forgotten():

@@ -76,7 +76,7 @@ class Issuer:
 
     def replace_key(self):
         """Tokens are signed with a new key from now on."""
-        self.key = Key(self.directory, "second")
+        self.key = Key(self.directory, f"after-{self.key.name}")
         self.keys = [self.key]
 
     def token(self, user, seconds=3600, **claims):

@@ -78,8 +78,13 @@ def read(cluster, group, topic, partition, limit=None):
     return count
 
 
+def lags(cluster, name, *keys):
+    """A scrape leaves out the lags whose leaders answer too late."""
+    return wait_for(f"{name} of {keys}", lambda: (found := samples(cluster, name)).keys() >= set(keys) and found)
+
+
 def lag(cluster, group, topic):
-    return samples(cluster, "dmq_consumer_lag_records").get((group, topic))
+    return lags(cluster, "dmq_consumer_lag_records", (group, topic))[group, topic]
 
 
 def check_lag(cluster):
@@ -98,7 +103,7 @@ def check_lag(cluster):
         assert read(cluster, group, "orders", 0, 10 * number + 1) == 10 * number + 1
         assert read(cluster, group, "payments", 1) == 50
     time.sleep(1)
-    seconds = samples(cluster, "dmq_consumer_lag_seconds")
+    seconds = lags(cluster, "dmq_consumer_lag_seconds", *((group, topic) for group in groups for topic in TOPICS))
     for number, group in enumerate(groups):
         assert lag(cluster, group, "orders") == 99 - 10 * number
         assert lag(cluster, group, "payments") == 0, "only the marker of the transaction is left"
@@ -113,7 +118,7 @@ def check_lag(cluster):
         expected = lag(cluster, group, "orders")
         assert read(cluster, group, "orders", 0) == expected
         assert lag(cluster, group, "orders") == 0
-    assert sum(samples(cluster, "dmq_consumer_lag_unknown_partitions").values()) == 0
+    wait_for("all lags", lambda: sum(samples(cluster, "dmq_consumer_lag_unknown_partitions").values()) == 0)
     coordinators = [samples_of(broker, "dmq_groups") for broker in cluster.brokers]
     assert all(coordinators) and sum(coordinators) == len(groups), coordinators
     received = samples(cluster, "dmq_topic_received_records_total")

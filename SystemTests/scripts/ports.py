@@ -48,6 +48,6 @@ def free_port() -> int:
     with open("/proc/sys/net/ipv4/ip_local_port_range") as bounds:
         first = int(bounds.read().split()[0])
     while True:
-        port = random.SystemRandom().randrange(10_000, min(first, 19_990))
+        port = random.SystemRandom().randrange(10_000, first)
         if reserve(port):
             return port

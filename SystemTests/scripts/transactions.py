@@ -490,7 +490,8 @@ class Session:
         self.load.join()
         # The verdict says what is missing.
         with contextlib.suppress(TimedOut):
-            wait_for("the last outputs", lambda: self.look() or not self.is_behind())
+            while (count := self.reader.count) < len(self.load.acknowledged):
+                wait_for("more outputs", lambda: self.look() or self.reader.count > count)
 
     def stop(self):
         self.load.is_stopping = True

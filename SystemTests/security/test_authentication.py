@@ -44,7 +44,8 @@ def test_tokens_are_accepted_or_refused_with_a_reason(system, case):
 
 # librdkafka renews the short sessions of "passwords" only 0.2 s before their end.
 @pytest.mark.parametrize(
-    "case", [pytest.param(case, marks=pytest.mark.alone) if case == "passwords" else case for case in USER_CASES]
+    "case",
+    [pytest.param(case, marks=pytest.mark.alone) if case == "passwords" else case for case in USER_CASES],
 )
 @pytest.mark.seconds(15)
 def test_users_have_quotas_new_passwords_delegation_tokens_and_an_audit_log(system, case):
