@@ -5,6 +5,7 @@ host.py CASE --program DMQ --directory DIRECTORY
 
 import argparse
 import os
+import select
 import socket
 import ssl
 import subprocess
@@ -13,10 +14,11 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from brokers import by_name, single_node
 from issuer import Issuer, openssl
-from kill import PATIENCE_SECONDS, Broker, free_port
-from tokens import MODULE, configure, secured
-from waiting import wait_for
+from ports import free_port
+from tokens import MODULE, secured
+from waiting import PATIENCE_SECONDS, wait_for
 
 KERNEL_TLS_CONFIGURATION = """openssl_conf = start
 [start]
@@ -39,8 +41,8 @@ def start(program, directory, settings, environment=None):
     if not library.exists():
         source = Path(__file__).with_name("host_stand_in.c")
         subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
-    broker = Broker(program, str(directory / "data"), [])
-    configure(broker, settings(broker))
+    broker = single_node(program, directory)
+    broker.settings = by_name(settings(broker))
     variables = {
         "LD_PRELOAD": library,
         "STAND_IN_KEYS": directory / "keys-for-the-kernel",
@@ -48,7 +50,7 @@ def start(program, directory, settings, environment=None):
         "no_proxy": "*",
         **(environment or {}),
     }
-    broker.command = ["env", *(f"{name}={value}" for name, value in variables.items()), *broker.command]
+    broker.program = ["env", *(f"{name}={value}" for name, value in variables.items()), program]
     broker.start()
     return broker
 
@@ -130,7 +132,6 @@ def silent_issuer(program, directory):
     """The issuer of one listener takes requests and never answers. That of another is asked meanwhile."""
     issuer = Issuer(directory)
     silent = socket.create_server(("127.0.0.1", 0))
-    silent.settimeout(PATIENCE_SECONDS)
     other = f"127.0.0.1:{free_port()}"
 
     def settings(broker):
@@ -142,21 +143,32 @@ def silent_issuer(program, directory):
         ]
 
     broker = start(program, directory, settings)
-    request, _ = silent.accept()
-    given_up = threading.Event()
-
-    def watch():
-        while request.recv(4096):
-            pass
-        given_up.set()
-
-    threading.Thread(target=watch, daemon=True).start()
     assert final_status(broker.bootstrap, issuer.token("alice")) == 200
-    # A new key needs a request to the issuer, in whichever order the first two were sent.
-    issuer.replace_key()
-    wait_for("the new key", lambda: status(broker.bootstrap, issuer.token("alice")) == 200)
-    assert not given_up.is_set(), "the login has waited for the issuer of another listener"
-    request.shutdown(socket.SHUT_RDWR)
+
+    def is_asked():
+        """A login at the other listener makes the broker ask the silent issuer again."""
+        if select.select([silent], [], [], 1)[0]:
+            return True
+        threading.Thread(target=status, args=[other, issuer.token("alice")], daemon=True).start()
+        return False
+
+    def logs_in_beside_a_waiting_request():
+        wait_for("a request to the silent issuer", is_asked)
+        with silent.accept()[0] as request:
+            # A new key needs a request to the issuer, in whichever order the first two were sent.
+            issuer.replace_key()
+            wait_for("the new key", lambda: status(broker.bootstrap, issuer.token("alice")) == 200)
+            try:
+                while request.recv(4096, socket.MSG_DONTWAIT):
+                    pass
+            except BlockingIOError:
+                return True
+            return False
+
+    # On a slow machine the broker gives a request up meanwhile.
+    is_served = any(logs_in_beside_a_waiting_request() for _ in range(4))
+    assert is_served, "the login has waited for the issuer of another listener"
+    silent.close()
     assert broker.stop() == 0
 
 

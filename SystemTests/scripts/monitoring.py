@@ -17,10 +17,11 @@ import urllib.request
 import confluent_kafka
 from confluent_kafka import admin
 
-from brokers import Cluster, wait_for
+from brokers import ONE_REPLICA, ScriptCluster
 from group_offsets import ask_coordinator, fetch_offsets
-from kill import PATIENCE_SECONDS, free_port
-from replicas import online_count
+from kill import end_offset
+from ports import free_port
+from waiting import PATIENCE_SECONDS, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOPICS = {"orders": 1, "payments": 2}
@@ -29,7 +30,7 @@ RATE_INTERVAL, SCRAPE_INTERVAL = "5s", "1s"
 
 
 def page(broker):
-    with urllib.request.urlopen(f"http://{broker.bootstrap}/metrics", timeout=10) as answer:
+    with urllib.request.urlopen(f"http://{broker.bootstrap}/metrics", timeout=PATIENCE_SECONDS) as answer:
         return answer.read().decode()
 
 
@@ -77,8 +78,13 @@ def read(cluster, group, topic, partition, limit=None):
     return count
 
 
+def lags(cluster, name, *keys):
+    """A scrape leaves out the lags whose leaders answer too late."""
+    return wait_for(f"{name} of {keys}", lambda: (found := samples(cluster, name)).keys() >= set(keys) and found)
+
+
 def lag(cluster, group, topic):
-    return samples(cluster, "dmq_consumer_lag_records").get((group, topic))
+    return lags(cluster, "dmq_consumer_lag_records", (group, topic))[group, topic]
 
 
 def check_lag(cluster):
@@ -88,12 +94,16 @@ def check_lag(cluster):
         produce(cluster, "payments", 30, partition)
     committed = produce(cluster, "payments", 20, 1, **{"transactional.id": "committed"})
     committed.commit_transaction()
+    # A commit returns before the partition has its marker.
+    reader = confluent_kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "none"})
+    wait_for("the marker", lambda: end_offset(reader, confluent_kafka.TopicPartition("payments", 1)) > 50)
+    reader.close()
     groups = [f"group-{number}" for number in range(6)]
     for number, group in enumerate(groups):
         assert read(cluster, group, "orders", 0, 10 * number + 1) == 10 * number + 1
         assert read(cluster, group, "payments", 1) == 50
     time.sleep(1)
-    seconds = samples(cluster, "dmq_consumer_lag_seconds")
+    seconds = lags(cluster, "dmq_consumer_lag_seconds", *((group, topic) for group in groups for topic in TOPICS))
     for number, group in enumerate(groups):
         assert lag(cluster, group, "orders") == 99 - 10 * number
         assert lag(cluster, group, "payments") == 0, "only the marker of the transaction is left"
@@ -108,7 +118,7 @@ def check_lag(cluster):
         expected = lag(cluster, group, "orders")
         assert read(cluster, group, "orders", 0) == expected
         assert lag(cluster, group, "orders") == 0
-    assert sum(samples(cluster, "dmq_consumer_lag_unknown_partitions").values()) == 0
+    wait_for("all lags", lambda: sum(samples(cluster, "dmq_consumer_lag_unknown_partitions").values()) == 0)
     coordinators = [samples_of(broker, "dmq_groups") for broker in cluster.brokers]
     assert all(coordinators) and sum(coordinators) == len(groups), coordinators
     received = samples(cluster, "dmq_topic_received_records_total")
@@ -182,7 +192,7 @@ def check_queries(cluster, directory, metrics):
 def ask_all(address, count):
     def ask(query):
         try:
-            with urllib.request.urlopen(address + urllib.parse.quote(query), timeout=10) as answer:
+            with urllib.request.urlopen(address + urllib.parse.quote(query), timeout=PATIENCE_SECONDS) as answer:
                 return json.load(answer)["data"]["result"]
         except urllib.error.HTTPError as error:
             # While it starts.
@@ -195,7 +205,8 @@ def ask_all(address, count):
     rates = f"rate(dmq_requests_total{{lane='0'}}[{RATE_INTERVAL}])"
     wait_for("two scrapes of each broker", lambda: len(ask(rates)) == count)
     for file, query in queries():
-        assert ask(query) or "dmq_remote_" in query, f"{file}: no data for {query}"
+        # A scrape that takes too long leaves no samples until the next one.
+        wait_for(f"{file}: data for {query}", lambda: ask(query) or "dmq_remote_" in query)
 
 
 def main():
@@ -204,16 +215,14 @@ def main():
     parser.add_argument("--directory", required=True)
     parser.add_argument("--rewrite", action="store_true")
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, ["dmq.lanes=2", "broker.rack=a"], 2)
+    settings = [
+        "dmq.lanes=2", "broker.rack=a", f"ssl.keystore.location={ROOT}/SystemTests/keystores/node.jks",
+        "ssl.key.password=key-secret", "dmq.broker.silence.timeout.ms=0", *ONE_REPLICA]
+    cluster = ScriptCluster(options.program, options.directory, settings, 2, starts=False)
     for broker in cluster.brokers:
-        broker.command[2:4] = [
-            "--set", f"listeners=PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0",
-            "--set", f"ssl.keystore.location={ROOT}/SystemTests/keystores/node.jks", "--set", "ssl.key.password=key-secret"]
-    cluster.log_beside(options.directory)
-    cluster.start()
+        broker.settings["listeners"] = f"PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0"
+    cluster.start_all()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
-    for broker in cluster.brokers:
-        wait_for("both brokers", lambda broker=broker: online_count(broker) == 2)
     for name, replicas in TOPICS.items():
         client.create_topics([admin.NewTopic(name, 2, replicas)])[name].result(PATIENCE_SECONDS)
     check_lag(cluster)
@@ -222,7 +231,7 @@ def main():
     check_format(cluster)
     metrics = check_page(cluster, options.rewrite)
     check_queries(cluster, options.directory, metrics)
-    assert cluster.stop() == 0
+    assert cluster.stop_all() == 0
     return 0
 
 

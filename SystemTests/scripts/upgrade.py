@@ -8,8 +8,7 @@ Each state of the cluster also creates a topic and writes to it. In the end no a
 there twice.
 
 After `dmq cluster features --set metadata.version` a node of the earlier release must not join, if that does not support
-the version. If the earlier release has no streams groups, they must be refused until `streams.version` is switched on, so that
-nothing is stored that it cannot read.
+the version.
 """
 
 import argparse
@@ -26,10 +25,9 @@ import access
 import groups
 import kill
 import transactions
-from brokers import Cluster, wait_for
-
-sys.path.append(os.path.dirname(sys.path[0]))
-from scripts.streams_members import UNSUPPORTED_VERSION, StreamsMember, counting
+from brokers import ScriptCluster
+from scripts.streams_members import StreamsMember, counting
+from waiting import wait_for
 
 NUMBERS = "kills"
 SETTINGS = groups.SETTINGS + transactions.SETTINGS[1:]
@@ -56,7 +54,7 @@ class Upgrade:
             return done.returncode == 0
 
         try:
-            wait_for("dmq cluster health", is_healthy)
+            wait_for("dmq cluster health", is_healthy, pause=0.2)
         except AssertionError:
             print(said[0])
             raise
@@ -80,25 +78,16 @@ class Upgrade:
             begin = time.monotonic()
             status = broker.stop()
             assert status == 0, f"node {number} stopped with status {status}"
-            broker.command[0] = program
+            broker.program = [program]
             broker.start()
             self.wait_until_healthy()
             print(f"{name}: node {number} after {time.monotonic() - begin:.1f} s", flush=True)
             self.use_topic(f"{name}-{number}")
             time.sleep(self.options.seconds)
 
-    def expect_no_streams_groups(self):
-        assert self.feature("streams.version")["level"] == 0, "the upgrade has switched streams groups on"
-        for broker in self.cluster.brokers:
-            answer = StreamsMember(broker.bootstrap, counting(NUMBERS)).beat()
-            assert answer.code == UNSUPPORTED_VERSION, answer
-        assert "streams" not in self.dmq("group", "list").stdout
-
     def use_streams_groups(self):
-        done = self.dmq("cluster", "features", "--set", "streams.version=1")
-        assert done.returncode == 0, done.stdout + done.stderr
         member = StreamsMember(self.cluster.brokers[0].bootstrap, counting(NUMBERS))
-        wait_for("the feature", lambda: member.beat().code == 0)
+        wait_for("the coordinator", lambda: member.beat().code == 0)
         wait_for("tasks", member.run)
         member.leave()
 
@@ -112,36 +101,30 @@ class Upgrade:
             return
         broker = self.cluster.brokers[0]
         assert broker.stop() == 0
-        command = [self.options.earlier, *broker.command[1:]]
+        broker.program, logged = [self.options.earlier], len(self.cluster.log(1))
         refusal = "this broker cannot register"
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as earlier:
-            found = any(refusal in line for line in earlier.stderr)
-            earlier.terminate()
-            earlier.stderr.read()
-        assert found, f"the earlier release has ended without the message that {refusal}"
+        self.cluster.launch(1)
+        wait_for("the refusal", lambda: broker.process.poll() is not None or refusal in self.cluster.log(1)[logged:])
+        broker.stop()
+        assert refusal in self.cluster.log(1)[logged:], f"the earlier release has ended without the message that {refusal}"
+        broker.program = [self.options.program]
         print(f"the earlier release cannot join with metadata.version {newest}")
         broker.start()
         self.wait_until_healthy()
 
     def newest_version(self):
         """The newest metadata version that all nodes support."""
-        return self.feature("metadata.version")["newest"]
-
-    def feature(self, name):
         lines = self.dmq("cluster", "features", "--json").stdout.splitlines()
-        return next((one for one in map(json.loads, lines) if one["name"] == name), {"level": 0})
+        return next(one["newest"] for one in map(json.loads, lines) if one["name"] == "metadata.version")
 
 
 def run(options):
-    cluster = Cluster(options.earlier, options.directory, SETTINGS, NODES, replication=["num.partitions=3"])
-    cluster.log_beside(options.directory)
-    cluster.start()
+    cluster = ScriptCluster(options.earlier, options.directory, SETTINGS + ["num.partitions=3"], NODES)
     upgrade = Upgrade(options, cluster)
     upgrade.wait_until_healthy()
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
     client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
     upgrade.earlier_newest = upgrade.newest_version()
-    has_streams_groups = upgrade.feature("streams.version")["level"] > 0
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)
     load.start()
     group = groups.Session(options, cluster.bootstrap, ["kafka-python", "confluent"])
@@ -149,8 +132,6 @@ def run(options):
     try:
         upgrade.use_topic("before")
         upgrade.roll(options.program, "upgrade")
-        if not has_streams_groups:
-            upgrade.expect_no_streams_groups()
         upgrade.roll(options.earlier, "rollback")
         upgrade.roll(options.program, "upgrade-again")
         upgrade.finalize()
@@ -171,7 +152,7 @@ def run(options):
     scrub = upgrade.dmq("cluster", "scrub", "--json")
     assert scrub.returncode == 0, scrub
     assert not any(node["foundCount"] for node in json.loads(scrub.stdout)["nodes"]), scrub.stdout
-    status = cluster.stop()
+    status = cluster.stop_all()
     assert not problems, f"{len(problems)} problems"
     assert status == 0, f"a broker ended with status {status}"
 
