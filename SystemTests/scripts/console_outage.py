@@ -9,7 +9,8 @@ from browser import Browser
 from console import Person, ask
 from console_pages import check_looks, visit
 from console_steps import go, texts
-from waiting import PATIENCE_SECONDS, wait_for
+from topic_creation import create_topics
+from waiting import wait_for
 
 
 def check_worst_finding(person, words):
@@ -51,8 +52,7 @@ def main():
         NewTopic("copied", 1, replica_assignment=[[2, 1, 3]]),
         NewTopic("single", 2, replica_assignment=[[1], [3]]),
     ]
-    for created in admin.create_topics(topics).values():
-        created.result(PATIENCE_SECONDS)
+    create_topics(admin, *topics)
     with Browser() as browser:
         person = Person(browser, address)
         browser.look(1440, "light")

@@ -13,7 +13,8 @@ from brokers import ONE_REPLICA, ScriptCluster
 from browser import Browser
 from console import GROUP, HOUR, TOPIC, Person, ask, commit, prepare
 from monitoring import produce
-from waiting import PATIENCE_SECONDS, wait_for
+from topic_creation import create_topics
+from waiting import wait_for
 
 # Each with a text that it shows.
 PAGES = {
@@ -162,7 +163,7 @@ def main():
     commit(address, GROUP, TOPIC, 0, 7, now - HOUR)
     client = confluent_kafka.admin.AdminClient({"bootstrap.servers": address})
     tiny = confluent_kafka.admin.NewTopic("tiny", 1, replica_assignment=[[1]], config={"max.message.bytes": "20"})
-    client.create_topics([tiny])["tiny"].result(PATIENCE_SECONDS)
+    create_topics(client, tiny)
     produce(cluster, "tiny", 1)
     consumer = confluent_kafka.Consumer({
         "bootstrap.servers": address, "group.id": "shipping", "group.protocol": "consumer", "client.id": "packer"})

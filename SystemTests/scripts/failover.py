@@ -24,6 +24,7 @@ import kill
 import transactions
 from brokers import ScriptCluster
 from links import Links
+from topic_creation import create_topics
 
 NUMBERS = "kills"
 SETTINGS = groups.SETTINGS + transactions.SETTINGS[1:]
@@ -65,7 +66,7 @@ def run(options):
     cluster = ScriptCluster(
         options.program, options.directory, settings + ["num.partitions=3"], 3, links=links, tls=access.http()[1])
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
-    client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
+    create_topics(client, admin.NewTopic(NUMBERS, kill.PARTITIONS))
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True, burst=kill.PARTITIONS)
     load.start()
     atexit.register(report, options, cluster)

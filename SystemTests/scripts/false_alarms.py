@@ -15,6 +15,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from brokers import ScriptCluster
+from topic_creation import create_topics
 from waiting import wait_for
 
 TOPIC = "load"
@@ -57,7 +58,7 @@ def main():
     settings = ["log.retention.check.interval.ms=2000"]
     cluster = ScriptCluster(options.program, options.directory, settings, 3)
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-    admin.create_topics([NewTopic(TOPIC, PARTITIONS, 3, config=RETENTION)])[TOPIC].result(60)
+    create_topics(admin, NewTopic(TOPIC, PARTITIONS, 3, config=RETENTION))
 
     def leaders():
         found = admin.list_topics(TOPIC, 60).topics[TOPIC].partitions

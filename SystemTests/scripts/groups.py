@@ -30,6 +30,7 @@ from confluent_kafka import admin
 import access
 from brokers import ONE_REPLICA, ScriptCluster
 from kill import NO_RECOVERY, delivered_offset
+from topic_creation import create_topics
 from waiting import TimedOut, wait_for
 
 TOPIC, GROUP, PARTITIONS = "numbers", "readers", 6
@@ -291,7 +292,7 @@ class Watch(threading.Thread):
 
 def make_topic(bootstrap):
     client = admin.AdminClient(access.librdkafka(bootstrap))
-    client.create_topics([admin.NewTopic(TOPIC, PARTITIONS)])[TOPIC].result()
+    create_topics(client, admin.NewTopic(TOPIC, PARTITIONS))
 
 
 class Session:

@@ -17,6 +17,7 @@ import confluent_kafka
 from confluent_kafka import admin
 
 from brokers import ScriptCluster
+from topic_creation import create_topics
 from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "steady"
@@ -67,7 +68,7 @@ def main():
     options = parser.parse_args()
     cluster = ScriptCluster(options.program, options.directory, options.set, 3)
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-    client.create_topics([admin.NewTopic(TOPIC, 1)])[TOPIC].result(PATIENCE_SECONDS)
+    create_topics(client, admin.NewTopic(TOPIC, 1))
     gaps = []
     for _ in range(options.rounds):
         for broker in cluster.brokers:

@@ -21,6 +21,7 @@ from brokers import ONE_REPLICA, ScriptCluster
 from group_offsets import ask_coordinator, fetch_offsets
 from kill import end_offset
 from ports import free_port
+from topic_creation import create_topics
 from waiting import PATIENCE_SECONDS, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -224,7 +225,7 @@ def main():
     cluster.start_all()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
     for name, replicas in TOPICS.items():
-        client.create_topics([admin.NewTopic(name, 2, replicas)])[name].result(PATIENCE_SECONDS)
+        create_topics(client, admin.NewTopic(name, 2, replicas))
     check_lag(cluster)
     subprocess.run(
         [options.program, "consume", "orders", "--share", "workers", "--exit", "-b", cluster.bootstrap], check=True)

@@ -10,6 +10,7 @@ from confluent_kafka import ElectionType, admin
 
 from brokers import KEEP_LEADERS, ScriptCluster
 from replicas import TOPIC, Reader, produce, status
+from topic_creation import create_topics
 from waiting import PATIENCE_SECONDS, wait_for
 
 VALUES = [b"%d" % number for number in range(2000)]
@@ -92,7 +93,7 @@ def main():
     cluster.brokers[0].settings["dmq.replica.comparison.timeout.ms"] = 0
     cluster.start_all()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-    client.create_topics([admin.NewTopic(TOPIC, 1, replica_assignment=[[1, 2, 3]])])[TOPIC].result()
+    create_topics(client, admin.NewTopic(TOPIC, 1, replica_assignment=[[1, 2, 3]]))
     cluster.catch_up()
     produce(cluster, [b"first"])
     check_repair(cluster)

@@ -20,6 +20,7 @@ from confluent_kafka import admin
 
 import frames
 from brokers import KEEP_LEADERS, ONE_REPLICA, ScriptCluster
+from topic_creation import create_topics
 from waiting import PATIENCE_SECONDS, wait_for
 
 TOPIC = "near"
@@ -235,7 +236,7 @@ def main():
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
     topic = admin.NewTopic(TOPIC, num_partitions=1, replica_assignment=[[1, 2, 3]], config={
         "min.insync.replicas": "2", "leader.replication.throttled.replicas": "*"})
-    client.create_topics([topic])[TOPIC].result()
+    create_topics(client, topic)
     cluster.catch_up()
     check_nearest(cluster)
     check_rest(cluster)

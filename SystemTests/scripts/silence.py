@@ -26,6 +26,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 import namespaces
 from brokers import ScriptCluster
 from group_offsets import ask_coordinator
+from topic_creation import create_topics
 from waiting import SHORT_PAUSE, wait_for
 
 TOPIC = "numbers"
@@ -199,7 +200,7 @@ def run(fault, options, cluster, router):
     nodes = cluster.brokers
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     topic = NewTopic(TOPIC, 3, replica_assignment=[[1, 2, 3], [2, 3, 1], [3, 1, 2]])
-    admin.create_topics([topic])[TOPIC].result(PATIENCE_SECONDS)
+    create_topics(admin, topic)
     controller = admin.list_topics(timeout=PATIENCE_SECONDS).controller_id
     victim = nodes[controller - 1 if options.victim == "controller" else controller % 3]
     # A bridge cuts the first of them: the controller, unless that is the victim.

@@ -35,6 +35,7 @@ from confluent_kafka import admin
 import access
 from brokers import ONE_REPLICA, ScriptCluster
 from kill import NO_RECOVERY, delivered_offset
+from topic_creation import create_topics
 from waiting import PATIENCE_SECONDS, TimedOut, wait_for
 
 OUTPUT, OUTPUT_PARTITIONS = "output", 3
@@ -459,9 +460,7 @@ class Session:
         libraries = options.libraries.split(",")
         topics = [topic for library in libraries for topic in inputs(library)]
         client = admin.AdminClient(access.librdkafka(bootstrap))
-        for future in client.create_topics(
-                [admin.NewTopic(name, count) for name, count in topics + [(OUTPUT, OUTPUT_PARTITIONS)]]).values():
-            future.result()
+        create_topics(client, *[admin.NewTopic(name, count) for name, count in topics + [(OUTPUT, OUTPUT_PARTITIONS)]])
         self.history, self.load, self.reader = History(), Load(bootstrap, topics), Reader(bootstrap)
         self.load.start()
         self.reader.start()

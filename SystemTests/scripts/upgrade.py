@@ -27,6 +27,7 @@ import kill
 import transactions
 from brokers import ScriptCluster
 from scripts.streams_members import StreamsMember, counting
+from topic_creation import create_topics
 from waiting import wait_for
 
 NUMBERS = "kills"
@@ -123,7 +124,7 @@ def run(options):
     upgrade = Upgrade(options, cluster)
     upgrade.wait_until_healthy()
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
-    client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
+    create_topics(client, admin.NewTopic(NUMBERS, kill.PARTITIONS))
     upgrade.earlier_newest = upgrade.newest_version()
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)
     load.start()

@@ -8,6 +8,8 @@ from typing import TypeVar
 PATIENCE_SECONDS = 120
 # The pause for a condition that does the test's work, or whose moment matters.
 SHORT_PAUSE = 0.005
+_USUAL_PAUSE = 0.1
+_LONGEST_PAUSE = 0.5
 
 Value = TypeVar("Value")
 
@@ -17,14 +19,21 @@ class TimedOut(AssertionError):
 
 
 def wait_for(
-    what: str, condition: Callable[[], Value | None], seconds: float = PATIENCE_SECONDS, pause: float = 0.1
+    what: str,
+    condition: Callable[[], Value | None],
+    seconds: float = PATIENCE_SECONDS,
+    pause: float | None = None,
 ) -> Value:
-    """Calls `condition` until its result is true, and returns that result."""
-    deadline = time.monotonic() + seconds
+    """Calls `condition` until its result is true, and returns that result.
+
+    Without `pause`, the pauses grow during a long wait, because many conditions start a process.
+    """
+    start = time.monotonic()
     while not (found := condition()):
-        if time.monotonic() >= deadline:
+        waited = time.monotonic() - start
+        if waited >= seconds:
             raise TimedOut(f"timed out after {seconds} s of waiting for: {what}")
-        time.sleep(pause)
+        time.sleep(min(max(_USUAL_PAUSE, waited / 4), _LONGEST_PAUSE) if pause is None else pause)
     return found
 
 

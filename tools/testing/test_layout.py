@@ -34,11 +34,23 @@ class LayoutTests(unittest.TestCase):
         names.update(file.stem for file in [*TESTS, *FIXTURES, *{test.parent for test in TESTS}])
         self.assertEqual([name for name, count in names.items() if count > 1], [])
 
-    def test_no_script_imports_a_fixture(self):
-        """Tools run scripts outside pytest, where the fixtures are not on the path."""
+    def test_scripts_import_fixtures_only_through_brokers(self):
+        """Tools run scripts outside pytest, where only brokers.py puts the fixtures on the path."""
         names = {file.stem for file in FIXTURES} - {file.stem for file in SCRIPTS}
         imports = re.compile(rf"^ *(from|import) ({'|'.join(names)})\b", re.M)
-        self.assertEqual([script for script in SCRIPTS if imports.search(script.read_text())], [])
+        self.assertEqual([file.name for file in SCRIPTS if imports.search(file.read_text())], ["brokers.py"])
+
+    def test_only_the_harness_starts_a_broker_for_scripts_and_fixtures(self):
+        """object_stores.py starts MinIO's server, and manual.py runs the shell commands of the reference."""
+        start = re.compile(r"""["']server["'](?!:)|(?<!`)dmq server""")
+        found = [file.name for file in [*FIXTURES, *SCRIPTS] if start.search(file.read_text())]
+        self.assertEqual(found, ["harness.py", "object_stores.py", "manual.py"])
+
+    def test_the_swift_tests_of_commands_start_no_process(self):
+        sources = sorted(Path("Tests/CommandTests").glob("*.swift"))
+        self.assertGreater(len(sources), 10)
+        start = re.compile(r"\b(Process\(|ChildProcess\b|posix_spawn)")
+        self.assertEqual([file.name for file in sources if start.search(file.read_text())], [])
 
     def test_each_tool_that_a_script_names_exists(self):
         """Many of these calls run only before a release."""
