@@ -7,6 +7,9 @@ import pytest
 
 from harness import ROOT
 
+# Tests/BrokerTests/AllocationTests.swift limits the allocations in the default run.
+pytestmark = pytest.mark.release
+
 # Only ends what hangs. Under valgrind a busy machine needs more than the usual ten minutes.
 VALGRIND_SECONDS = 1800
 # Retains and releases of a request with one record in one partition.
@@ -55,14 +58,12 @@ def test_requests_in_the_steady_state_allocate_nothing_and_count_few_references(
         assert cost["references"] <= REFERENCE_LIMITS[cost["request"]], cost
 
 
-@pytest.mark.release
 @pytest.mark.seconds(90)
 def test_with_syncs_and_tails_only_the_buffers_of_tails_are_allocated(system):
     """A tail takes a new buffer after each pause. One allocation for each append still exceeds the limit."""
     checked_costs(system, "--durability synced", tail_allowance=0.25)
 
 
-@pytest.mark.release
 @pytest.mark.seconds(90)
 def test_requests_allocate_nothing_with_syncs_and_with_partitions_on_other_lanes(system):
     checked_costs(system, "--durability synced --set dmq.lanes=2 --set dmq.tail.memory.bytes=0")
@@ -70,7 +71,6 @@ def test_requests_allocate_nothing_with_syncs_and_with_partitions_on_other_lanes
 
 # On an overloaded machine, batches that cross lanes have shown twice as many shared writes.
 @pytest.mark.alone
-@pytest.mark.release
 def test_a_batch_takes_no_lock_of_another_lane_and_writes_few_shared_reference_counts(system):
     counts = objects_of(system, sys.executable, "-B", ROOT / "tools/shared_writes/count.py", system.dmq)
     assert [(count["request"], count["partitions"]) for count in counts] == list(SHARED_WRITE_LIMITS)

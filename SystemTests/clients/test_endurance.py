@@ -62,6 +62,7 @@ def test_nothing_acknowledged_is_lost_while_replicas_are_killed_paused_and_cut_o
     endure("failover.py", "--seconds", 15)
 
 
+@pytest.mark.release
 @pytest.mark.seconds(40)
 def test_nothing_acknowledged_is_lost_in_failovers_with_tls_and_client_certificates(endure):
     endure("failover.py", "--seconds", 15, "--tls")
