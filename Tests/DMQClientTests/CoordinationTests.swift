@@ -1,3 +1,4 @@
+import Base
 import EmbeddedBroker
 import Testing
 
@@ -121,6 +122,28 @@ struct CoordinationTests {
             for task in tasks { await #expect(throws: ClientError.self) { try await task.value } }
             let left = try await coordination.sessions()
             #expect(left == [])
+        }
+    }
+
+    @Test("the read of a lease is repeated at another broker when the connection ends")
+    func repeatedRead() async throws {
+        let asked = Locked<Set<Int32>>([])
+        func failing(_ id: Int32, cluster: FakeBroker? = nil) throws -> FakeBroker {
+            try FakeBroker(nodeID: id, cluster: cluster) { api, _ in
+                guard api == .coordinate else { return nil }
+                asked.withLock { _ = $0.insert(id) }
+                return .disconnect
+            }
+        }
+        let first = try failing(1)
+        let second = try failing(2, cluster: first)
+        defer { second.stop() }
+        try await withClient(of: first) { client in
+            _ = try await Admin(client).describeCluster()
+            let read = Task { try await Coordination(client).lease("writer") }
+            while asked.withLock({ $0.count }) < 2 { try await client.pause(milliseconds: 10) }
+            read.cancel()
+            await #expect(throws: ClientError.self) { try await read.value }
         }
     }
 

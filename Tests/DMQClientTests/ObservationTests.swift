@@ -1,4 +1,4 @@
-import DMQClient
+@_spi(Commands) import DMQClient
 import Testing
 
 @Suite("Hooks for logs, metrics and traces", .timeLimit(.minutes(3)))
@@ -6,7 +6,7 @@ struct ObservationTests {
     private final class Recorder: ClientObserver, LogSink {
         let events = Watched<Set<String>>([])
 
-        func write(level: LogLevel, line: String) { events.update { $0.insert("log") } }
+        func write(level: LogLevel, line: String) { events.update { $0.insert(line) } }
 
         func requestEnded(_ api: APIKey, broker: String, nanoseconds: UInt64, error: ClientError?) {
             events.update { $0.insert(api.name) }
@@ -75,6 +75,22 @@ struct ObservationTests {
         }
     }
 
+    @Test("the client reports a lost connection to its log")
+    func log() async throws {
+        try await BrokerUnderTest.embedded { plain, broker in
+            let recorder = Recorder()
+            var configuration = plain.configuration
+            configuration.log = Logger(component: "client", minimumLevel: .debug, sink: recorder)
+            let client = try Client(configuration)
+            _ = try await Admin(client).describeCluster()
+            await broker.stop()
+            while !recorder.events.value.contains(where: { $0.contains("connection lost") }) {
+                try await client.pause(milliseconds: 10)
+            }
+            await client.close()
+        }
+    }
+
     @TaskLocal private static var trace = ""
 
     @Test("a typed value arrives with the trace of its task, and the hooks see its way")
@@ -85,7 +101,6 @@ struct ObservationTests {
             let recorder = Recorder()
             var configuration = plain.configuration
             configuration.observer = recorder
-            configuration.log = Logger(component: "client", minimumLevel: .debug, sink: recorder)
             let client = try Client(configuration)
             var producing = ProducerConfiguration()
             producing.tracingHeaders = { [RecordHeader("traceparent", bytes(Self.trace))] }
@@ -97,7 +112,7 @@ struct ObservationTests {
             await client.close()
             #expect(try topic.value(of: record) == ["a": 1])
             #expect(record.headers == [RecordHeader("traceparent", bytes("42"))])
-            #expect(recorder.events.value.isSuperset(of: ["log", "Produce", "delivered 1", "fetched to 1"]))
+            #expect(recorder.events.value.isSuperset(of: ["Produce", "delivered 1", "fetched to 1"]))
         }
     }
 }
