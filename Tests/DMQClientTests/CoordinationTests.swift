@@ -138,7 +138,7 @@ struct CoordinationTests {
         let first = try failing(1)
         let second = try failing(2, cluster: first)
         defer { second.stop() }
-        try await withClient(of: first) { client in
+        try await withClient(of: first, unavailableMilliseconds: 60_000) { client in
             _ = try await Admin(client).describeCluster()
             let read = Task { try await Coordination(client).lease("writer") }
             while asked.withLock({ $0.count }) < 2 { try await client.pause(milliseconds: 10) }
