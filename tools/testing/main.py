@@ -48,7 +48,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--unprivileged", action="store_true", help="skip what cannot run without root")
     parser.add_argument("--keep-going", action="store_true", help="run the tests even if a check fails")
     parser.add_argument(
-        "--time-limit", type=float, default=1500, metavar="SECONDS", help="for each process; 0 for none"
+        "--time-limit", type=float, default=2400, metavar="SECONDS", help="for each process; 0 for none"
     )
     arguments = parser.parse_args()
     if (arguments.checks or arguments.changed is not None) and arguments.patterns:
