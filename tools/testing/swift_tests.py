@@ -17,7 +17,7 @@ from typing import Any
 
 import processes
 from report import Report, Result
-from suites import Load, Suite
+from suites import TIDY, Load, Suite
 
 _CORE_COUNT = len(os.sched_getaffinity(0))
 
@@ -52,14 +52,17 @@ def list_tests(bundle: Path) -> list[str]:
 
 
 def plan_jobs(suites: Sequence[Suite], tests: Sequence[str]) -> list[Job]:
-    """One job for each type of tests, or for each test of a simulation, in the order of the suites."""
+    """One job for each type of tests, or for each test of a simulation, in the order of the suites.
+
+    The tidy tests share one job, because each of their processes reads the whole repository.
+    """
     jobs: list[Job] = []
     for suite in suites:
         groups: dict[str, list[str]] = {}
         for test in tests:
             if test.startswith(suite.name + "."):
                 name = test if suite.load is Load.SIMULATES else test.split("/")[0]
-                groups.setdefault(name, []).append(test)
+                groups.setdefault(suite.name if suite is TIDY else name, []).append(test)
         jobs += [Job(suite, name, group) for name, group in groups.items()]
     return jobs
 

@@ -28,5 +28,6 @@ public enum Zigzag {
         UInt64(bitPattern: (value << 1) ^ (value >> 63))
     }
 
+    /// The signed number that `encoded` has turned into `bits`.
     @inlinable public static func decoded(_ bits: UInt64) -> Int64 { Int64(bits >> 1) ^ -Int64(bits & 1) }
 }

@@ -14,6 +14,7 @@ public struct Vocabulary: Sendable {
 
     public init(words: [String] = []) { self.words = words }
 
+    /// Adds an alphabet, unless the vocabulary has it already.
     public mutating func add(alphabet: String) {
         if !alphabets.contains(alphabet) { alphabets.append(alphabet) }
     }

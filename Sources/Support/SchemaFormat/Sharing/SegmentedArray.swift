@@ -34,6 +34,7 @@ public struct SegmentedArray<Element> {
         add(exchange(&current, with: Segment(id: id, elements: [])))
     }
 
+    /// Inserts a segment in the order of the IDs, unless it is empty.
     public mutating func add(_ segment: Segment) {
         if !segment.elements.isEmpty { shared.insert(segment, at: place(of: segment.id)) }
     }
