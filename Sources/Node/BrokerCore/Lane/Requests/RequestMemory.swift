@@ -1,7 +1,7 @@
 internal import KafkaProtocol
 
 /// The memory of one lane for requests. Each request leaves its objects to the next, so
-/// that none allocates in the steady state (docs/decisions/0023-request-cost.md).
+/// that no request allocates in the steady state (docs/decisions/0023-request-cost.md).
 ///
 /// An operation gives back its objects when every lane has answered it. Requests begin in the lane's loop
 /// only, so no caller is still using an object when it is taken again.
