@@ -13,6 +13,23 @@ package enum Confirmation {
         !command.flag(option.name) && SequentialInput.standard.isTerminal && StandardStream.error.isTerminal
     }
 
+    /// What a change destroys.
+    package enum Loss {
+        /// What the command line names, such as the topic of `dmq topic delete`.
+        case named
+        /// Records or access that the command line does not name, as with pruning or a shorter retention.
+        case unnamed
+    }
+
+    /// Call this after the change has been shown, and before any part of it is made.
+    /// - Throws: if the answer is no, or if nobody can be asked about an unnamed loss and `--yes` is missing.
+    package static func require(_ loss: Loss, _ command: ParsedCommand) throws {
+        if isWanted(command) { return try ask() }
+        guard loss == .named || command.flag(option.name) else {
+            throw CommandFailure("nothing was changed; add --yes to accept this loss")
+        }
+    }
+
     /// - Throws: unless the answer is yes.
     package static func ask() throws {
         try StandardStream.error.write("Continue? [y/N] ")
