@@ -91,7 +91,11 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
 
     func roleChanged(_ change: RoleChange) {
         guard !cases.isEmpty, cases[change.partition] != nil else { return }
-        if change.current == .absent { attend(to: change.partition) } else { handOver(change.partition) }
+        if change.current == .absent {
+            attend(to: change.partition)
+        } else {
+            reportMissingRecords(change.partition)
+        }
     }
 
     func pins(_ partition: TopicPartition) -> Bool { cases[partition] != nil }
@@ -143,7 +147,7 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
         if let timer = found.timer.take() { core.lane.cancel(timer) }
         found.stage = .due
         core.lane.schedule(afterMilliseconds: 1) { [self] in
-            handOver(partition)
+            reportMissingRecords(partition)
             due.append(partition)
             startDueCases()
         }
@@ -170,7 +174,7 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
             case .success(nil):
                 core.lane.schedule(afterMilliseconds: Self.busyMilliseconds) { [self] in examine(partition) }
             case .success:
-                handOver(partition)
+                reportMissingRecords(partition)
                 examine(partition)
             case .failure: close(partition)
             }
@@ -282,7 +286,7 @@ package final class IntegrityService: LaneService, @unchecked Sendable {
 
     /// Reports missing records to the controller, which then elects an intact in-sync replica if it can.
     /// The damaged replica stays in sync, because its copy of new records is as good as any.
-    private func handOver(_ partition: TopicPartition) {
+    private func reportMissingRecords(_ partition: TopicPartition) {
         if let image = core.image(of: partition) { broker.roles.reporter.note(partition, image) }
     }
 }
