@@ -125,6 +125,25 @@ def test_rules_in_the_settings_file_apply_and_a_mistake_is_named(system):
     assert "would be 1" in site.dmq("topic create safe -c min.insync.replicas=2", status=1)
 
 
+def test_a_rule_can_name_any_setting(system):
+    node = Cluster(system, voters=1)
+    node.dmq("topic", "create", "old", "-c", "dmq.ack.durability=page-cache")
+    rules = {
+        "*:dmq.ack.durability=synced": "dmq.ack.durability=page-cache",
+        "*:unclean.leader.election.enable=false": "unclean.leader.election.enable=TRUE",
+        "*:max.message.bytes=..2MiB": "max.message.bytes=3MiB",
+        "*:cleanup.policy=delete|delete+compact": "cleanup.policy=compact",
+    }
+    set_rules(node, [*rules, "cache.*:dmq.ack.durability=.."])
+    for rule, setting in rules.items():
+        assert rule in node.dmq("topic", "create", "t", "-c", setting, status=1)
+    node.dmq("topic", "create", "t", "-c", "cleanup.policy=compact,delete")
+    node.dmq("topic", "create", "cache.t", "-c", "dmq.ack.durability=page-cache")
+    node.dmq("topic", "alter", "old", "-c", "max.message.bytes=2MiB")
+    change = ("config", "set", "--broker", "all", "dmq.ack.durability=page-cache")
+    assert "topic t would break" in node.dmq(*change, status=1)
+
+
 def test_a_mirror_reports_a_refused_topic_and_copies_the_others(system):
     east, west = Site(system), Site(system, {"dmq.topic.rules": "*:retention.ms=..30d"})
     east.create("t")

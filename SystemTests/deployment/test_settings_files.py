@@ -54,6 +54,27 @@ def test_the_check_reports_mistakes_errors_and_ignored_keys_and_starts_nothing(s
     assert not (system.folder / "data").exists()
 
 
+def test_the_check_names_the_changed_defaults_that_concern_a_node(system):
+    def changed(*options):
+        checked = system.run(system.dmq, "server", "--check", "--data-dir", data, *options)
+        assert checked.status == 0
+        return "\n".join(line for line in checked.output.splitlines() if line.startswith("changed in "))
+
+    data = system.new_path("data")
+    assert not changed()
+    system.broker(data=data).stop()
+    for words, setting in {
+        "only this machine": "listeners=PLAINTEXT://:9092",
+        "authorizer.class.name": "authorizer.class.name=",
+        "offsets.retention.minutes": "offsets.retention.minutes=60",
+        "dmq.set.aside.ms": "dmq.set.aside.ms=1d",
+        "dmq.record.validation": "dmq.record.validation=all",
+    }.items():
+        assert words in changed() and words not in changed("--set", setting)
+    assert "only this machine" in changed("--listen", 9092)
+    assert "issuer" not in changed() and "Kerberos" not in changed()
+
+
 def test_the_generated_file_is_valid_with_all_of_its_defaults(system):
     shell = Shell(system)
     setting = f"log.dirs={system.folder}/data"

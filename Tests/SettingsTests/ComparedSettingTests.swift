@@ -16,6 +16,21 @@ struct ComparedSettingTests {
         #expect(try setting("min.insync.replicas").keepingMost(of: ["1", "2"]) == nil)
     }
 
+    @Test("a value outlasts its line if the default would protect less")
+    func outlasting() throws {
+        let (time, policy) = (try setting("log.retention.ms"), try setting("log.cleanup.policy"))
+        #expect(["-1", "9000000000", "1"].map(time.outlastsItsLine) == [true, true, false])
+        #expect(["compact", "", "compact,delete"].map(policy.outlastsItsLine) == [true, true, false])
+        #expect(["*:replicas=3", ""].map(ComparedSetting.topicRules.outlastsItsLine) == [true, false])
+        #expect(!ComparedSetting.allowsEveryone.outlastsItsLine("true"))
+    }
+
+    @Test("resources without ACLs are open only if most brokers say so")
+    func majority() {
+        let votes = [["true"], ["true", "false"], ["true", "true", "false"], ["true", "false", "false"]]
+        #expect(votes.map(ComparedSetting.allowsEveryone.keepingMost) == [nil, "false", nil, "false"])
+    }
+
     @Test("units and spellings make no difference, and an unreadable value keeps everything")
     func spellings() throws {
         let time = try setting("log.retention.ms")
@@ -29,6 +44,7 @@ struct ComparedSettingTests {
     @Test("each one has a default, so that a broker that sets nothing counts too")
     func defaults() {
         let defaults = SettingValues().texts(in: .defaults)
-        #expect(ComparedSetting.all.filter { $0.value(in: [defaults]) == nil }.map(\.name) == [])
+        let all = ComparedSetting.all + ComparedSetting.guards
+        #expect(all.filter { $0.value(in: [defaults]) == nil }.map(\.name) == [])
     }
 }

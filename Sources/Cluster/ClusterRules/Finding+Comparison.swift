@@ -90,7 +90,7 @@ extension Finding {
         guard groups.count > 1 else { return nil }
         func shown(_ value: String) -> String { value.isEmpty ? "empty" : value }
         let list = groups.map { "\(shown($0.key)) on \(brokerList($0.value))" }.joined(separator: " and ")
-        let effect = applied.map { "; until they agree it is \(shown($0)) for all, which keeps more data" }
+        let effect = applied.map { "; until they agree it is \(shown($0)) for all, which protects more" }
         return Finding(
             .defaultDiffers, .advice, .broker, "\(name) is \(list)\(effect ?? "")", remedy: remedy,
             nodes: groups.dropLast().flatMap(\.value).sorted())

@@ -78,6 +78,17 @@ public struct ConfigurationRules: Sendable {
     }
     /// Takes the metadata, and those after a change of the brokers' settings. Returns nil without rules.
     public var topicRules: @Sendable (MetadataImage, MetadataImage?) -> TopicRuleCheck? = { _, _ in nil }
+    /// Takes the features with which a broker registers, and its former registration. Returns those to store.
+    public var registeredFeatures:
+        @Sendable ([String: ClosedRange<Int16>], BrokerImage?) -> [String: ClosedRange<Int16>] = { new, _ in
+            new
+        }
+    /// Takes a broker's ID and features, and returns why its settings keep it from registering, if they do.
+    public var obstacleToBroker: @Sendable (Int32, [String: ClosedRange<Int16>], MetadataImage) -> String? = {
+        _, _, _ in nil
+    }
+    /// Returns why the brokers' settings allow no new ACL, if they do not.
+    public var obstacleToAccessEntries: @Sendable (MetadataImage) -> String? = { _ in nil }
 
     public init(
         problem: @escaping @Sendable (ConfigurationResource, [String: String]) -> String?,

@@ -192,6 +192,8 @@ public final class BrokerNode: @unchecked Sendable {
         } catch {
             group.stop()
             joiner.finish()
+            // The start with corrected settings must not look like one after a crash.
+            if case .refused = error { assembly.closeDirectories(brokerEpoch: -1) }
             throw .metadata(error)
         }
         laneWatch.start()
@@ -255,6 +257,7 @@ public final class BrokerNode: @unchecked Sendable {
     /// - Parameter done: called when all lanes serve; not if the node stops before.
     private func recoverAndServe(_ image: MetadataImage, done: @escaping @Sendable () -> Void) {
         warnAboutUnenforcedAccessControl(image)
+        warnAboutVanishedSettings(image)
         let recovered = assembly.recoverLogs(image)
         lanes.first.perform { [self] _ in
             assembly.serve(recovered, image, cleaner: cleaner?.cleaner, done: done)
@@ -268,6 +271,18 @@ public final class BrokerNode: @unchecked Sendable {
         logger.log(
             .warn, "access control is not enforced: every client may do everything",
             [LogField("stored", stored.joined(separator: ", "))])
+    }
+
+    private func warnAboutVanishedSettings(_ image: MetadataImage) {
+        let nodeID: Int32 = configuration.nodeID
+        let settings = configuration.settings.overridden(by: image, nodeID: nodeID)
+        let given = SettingLayer.allCases.filter { $0 != .defaults }.map(settings.texts)
+        let remembered = BrokerDefaults.remembered(from: image.brokers[nodeID], missingIn: given)
+        for (name, value) in remembered.sorted(by: { $0.key < $1.key }) {
+            logger.log(
+                .warn, "setting is missing: its last value stays until another one is set",
+                [LogField("setting", name), LogField("value", value)])
+        }
     }
 
     /// Wakes the lanes after the time source has jumped, and waits for the timers that are due. Not from a

@@ -212,7 +212,7 @@ final class NodeAssembly: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - ports: that the listeners are bound to, by their names.
-    ///   - gaveUp: called once when the node cannot continue without a log directory that has failed.
+    ///   - gaveUp: called when the node cannot continue, as without a log directory that has failed.
     ///   - joined: called with the metadata for `recoverLogs` if they are not returned. That takes until
     ///     enough other nodes run.
     /// - Returns: the metadata for `recoverLogs`, if the node needs no other node for them.
@@ -222,6 +222,7 @@ final class NodeAssembly: @unchecked Sendable {
     ) throws(ControllerError) -> MetadataImage? {
         let host = if let prepared = controller.host { prepared } else { try startController(ports) }
         host.identity?.gaveUp = gaveUp
+        host.gaveUp = gaveUp
         if host.identity?.isCopy == true {
             startWatches(gaveUp: gaveUp)
             return nil

@@ -25,9 +25,11 @@ public struct CreateAccessControlEntries: ControllerCommand {
         var outcomes: [CommandRefusal?] = []
         let valid = entries.filter { $0.isOfCluster && (try? Self.check($0, image.metadataVersion)) != nil }
         let lockout = nodes.refusal(adding: valid, image, context)
+        let obstacle: String? = context.policy.rules.obstacleToAccessEntries(image)
         for asked in entries {
             do throws(CommandRefusal) {
                 let entry = try Self.check(asked, image.metadataVersion)
+                if let obstacle { throw CommandRefusal(.policyViolation, obstacle) }
                 if let lockout, asked.isOfCluster { throw lockout }
                 outcomes.append(nil)
                 if image.accessControl.list.contains(entry) || !known.insert(entry).inserted { continue }

@@ -122,6 +122,7 @@ public struct RegisterBroker: ControllerCommand {
                     "broker \(brokerID) has epoch \(known.epoch), the request knows of epoch \(knownEpoch)")
             }
         }
+        let features = try featuresToStore(image, context.policy.rules)
         var changes = partitionChanges(known, image, context)
         let epoch = context.nextOffset.rawValue + Int64(changes.count + image.topics.gracePeriods.count)
         changes += UndeleteTopics.records(registering: features, epoch: epoch, image)
@@ -143,6 +144,16 @@ public struct RegisterBroker: ControllerCommand {
             record.unknownTaggedFields = [LastUnfencedEpochField.make(known.lastUnfencedEpoch)] + trace.fields
         }
         return context.decision(Registration(epoch: epoch), changes, last: .registerBroker(record))
+    }
+
+    /// Features also carry the settings that brokers compare, so `rules` may refuse them, or add to them.
+    private func featuresToStore(
+        _ image: MetadataImage, _ rules: ConfigurationRules
+    ) throws(CommandRefusal) -> [String: ClosedRange<Int16>] {
+        if let obstacle = rules.obstacleToBroker(brokerID, features, image) {
+            throw CommandRefusal(.invalidRegistration, obstacle)
+        }
+        return rules.registeredFeatures(features, image.brokers[brokerID])
     }
 
     /// Refuses a broker that does not support the cluster's finalized feature levels.

@@ -131,6 +131,12 @@ extension BrokerConfiguration {
             return nil
         }
         rules.topicRules = { TopicJudge.check($0, $1, own: settings) }
+        rules.registeredFeatures = { BrokerDefaults.features($0, after: $1) }
+        rules.obstacleToBroker = { id, features, image in
+            guard AuthorizerCheck.lacksKey(features) else { return nil }
+            return AuthorizerCheck.obstacle(for: id, isStarting: true, image)
+        }
+        rules.obstacleToAccessEntries = { AuthorizerCheck.obstacleToEntries($0) }
         return rules
     }
 

@@ -6,7 +6,8 @@ package import Settings
 /// The values that the brokers of a cluster have for each `ComparedSetting`.
 ///
 /// A broker registers those of its settings file as names of features, `dmq.default.NAME=VALUE`. Unlike a
-/// tagged field, these are also stored by controllers of Kafka.
+/// tagged field, these are also stored by controllers of Kafka. The registration is also a broker's memory:
+/// the controller carries a value over if its line has vanished and the default would protect less.
 package struct BrokerDefaults {
     private let image: MetadataImage
     /// The settings of each broker, in the order of their precedence.
@@ -14,16 +15,49 @@ package struct BrokerDefaults {
 
     /// A broker with this feature registers its defaults, and sends its clock in heartbeats.
     fileprivate static let feature = "dmq.comparison"
+    /// From this level of `feature` on, a broker also registers `ComparedSetting.guards`.
+    private static let guardsLevel: Int16 = 2
     private static let prefix = "dmq.default."
+    private static let settings: [ComparedSetting] = ComparedSetting.all + ComparedSetting.guards
+    /// The protocol limits a feature's name to 32,767 bytes.
+    private static let maximumValueByteCount = 32_000
 
     /// What a broker with these settings adds to its registration.
     package static func features(_ settings: SettingValues) -> [String: ClosedRange<Int16>] {
-        var features: [String: ClosedRange<Int16>] = [feature: 0...1]
+        var features: [String: ClosedRange<Int16>] = [feature: 0...guardsLevel]
         let own = [settings.texts(in: .commandLine), settings.texts(in: .file)]
-        for setting in ComparedSetting.all {
-            if let value = setting.value(in: own) { features["\(prefix)\(setting.name)=\(value)"] = 0...1 }
+        for setting in Self.settings {
+            guard let value = setting.value(in: own), value.utf8.count <= maximumValueByteCount else {
+                continue
+            }
+            features["\(prefix)\(setting.name)=\(value)"] = 0...1
         }
         return features
+    }
+
+    /// The features of a new registration, with the values that outlast those of the former one.
+    static func features(_ new: [String: ClosedRange<Int16>], after former: BrokerImage?)
+        -> [String: ClosedRange<Int16>]
+    {
+        guard registersGuards(new) else { return new }
+        var features = new
+        for (name, value) in remembered(from: former, missingIn: [registered(new)]) {
+            features["\(prefix)\(name)=\(value)"] = 0...1
+        }
+        return features
+    }
+
+    /// The registered values of a broker that stay in force although none of `layers` has them.
+    package static func remembered(from broker: BrokerImage?, missingIn layers: [[String: String]])
+        -> [String: String]
+    {
+        let former: [String: String] = registered(broker?.features ?? [:])
+        var remembered: [String: String] = [:]
+        for setting in settings where setting.value(in: layers) == nil {
+            guard let value = setting.value(in: [former]), setting.outlastsItsLine(value) else { continue }
+            remembered[setting.name] = value
+        }
+        return remembered
     }
 
     init(_ image: MetadataImage) {
@@ -37,14 +71,31 @@ package struct BrokerDefaults {
         }
     }
 
-    private static func registered(_ features: [String: ClosedRange<Int16>]) -> [String: String] {
+    /// The values in the features of a registration, by `ComparedSetting.name`.
+    static func registered(_ features: [String: ClosedRange<Int16>]) -> [String: String] {
         var registered: [String: String] = [:]
         for name in features.keys.sorted() where name.hasPrefix(Self.prefix) {
             let parts = name.dropFirst(Self.prefix.count).split(
-                separator: "=", omittingEmptySubsequences: false)
+                separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             if parts.count == 2 { registered[String(parts[0])] = String(parts[1]) }
         }
         return registered
+    }
+
+    /// Whether a guard that the features lack is also missing in the broker's settings.
+    static func registersGuards(_ features: [String: ClosedRange<Int16>]) -> Bool {
+        features[feature]?.contains(guardsLevel) == true
+    }
+
+    /// The value of each broker that counts for a setting.
+    func values(of setting: ComparedSetting) -> [Int32: String] {
+        let isGuard = ComparedSetting.guards.contains { $0.name == setting.name }
+        let needsAuthorizer = setting.name == ComparedSetting.allowsEveryone.name
+        return layers.filter { id, texts in
+            if isGuard, !Self.registersGuards(image.brokers[id]?.features ?? [:]) { return false }
+            return !needsAuthorizer || ComparedSetting.authorizer.value(in: texts)?.isEmpty == false
+        }
+        .compactMapValues(setting.value)
     }
 
     /// Settings that have only the compared values of one broker.
@@ -63,16 +114,20 @@ package struct BrokerDefaults {
         return result
     }
 
-    /// Replaces the values of a broker that would delete what another one keeps.
+    /// Replaces the values of a broker that would delete or allow what another broker, or its own last start,
+    /// keeps or denies.
     func applied(to settings: SettingValues, of nodeID: Int32) -> SettingValues {
-        // The registration of this broker may be that of an earlier process.
-        let others = image.brokers[nodeID] == nil ? [] : layers.filter { $0.key != nodeID }.map(\.value)
-        let own = SettingLayer.allCases.reversed().map(settings.texts)
         var kept: [String: String] = [:]
-        for setting in ComparedSetting.all where !others.isEmpty {
-            let values = ([own] + others).compactMap(setting.value)
-            if let value = setting.keepingMost(of: values), value != values.first {
-                kept[setting.effectiveName] = value
+        if let broker = image.brokers[nodeID] {
+            let own = SettingLayer.allCases.reversed().map(settings.texts)
+            // The registration of this broker may be that of an earlier process.
+            let remembered = Self.remembered(from: broker, missingIn: own.dropLast())
+            for setting in Self.settings {
+                guard let given = setting.value(in: own) else { continue }
+                let mine: String = remembered[setting.name] ?? given
+                let others: [String] = values(of: setting).filter { $0.key != nodeID }.map(\.value)
+                let value: String = setting.keepingMost(of: [mine] + others) ?? mine
+                if value != given { kept[setting.effectiveName] = value }
             }
         }
         var result = settings
@@ -104,8 +159,8 @@ package struct BrokerDefaults {
     }
 
     var findings: [Finding] {
-        ComparedSetting.all.compactMap { setting in
-            let values = layers.compactMapValues(setting.value)
+        Self.settings.compactMap { setting in
+            let values = values(of: setting)
             let overriding = layers.filter { setting.value(in: [$0.value[0]]) != nil }.keys.min()
             let command =
                 setting.isReadOnly

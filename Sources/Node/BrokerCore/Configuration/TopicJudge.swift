@@ -6,7 +6,8 @@ internal import Settings
 
 /// Compares topics with `dmq.topic.rules`, by the values that are in effect for them.
 struct TopicJudge: Sendable {
-    private let rules: TopicRules
+    /// The stored rules, or else those of this node's file and of each broker's. A topic must meet them all.
+    private let rules: [TopicRules]
     /// Has the defaults for topics.
     private let defaults: SettingValues
     /// The topics that nodes create for themselves, besides each `InternalTopic`.
@@ -16,11 +17,18 @@ struct TopicJudge: Sendable {
     /// - Parameter own: this node's settings, whose stored values may be older than the image.
     init?(_ image: MetadataImage, own: SettingValues) {
         let stored = image.configurations[.allBrokers]
-        let layers = [stored, own.texts(in: .commandLine), own.texts(in: .file)]
-        guard layers.contains(where: { $0[BrokerSettings.topicRules.name] != nil }) else { return nil }
-        let shared = own.replacing(.thisBroker, with: [:]).values.replacing(.allBrokers, with: stored).values
-        rules = shared[BrokerSettings.topicRules]
+        let name: String = BrokerSettings.topicRules.name
+        var texts: [String?] = [
+            stored[name] ?? own.texts(in: .commandLine)[name] ?? own.texts(in: .file)[name]
+        ]
+        if stored[name] == nil {
+            texts += image.comparedBrokers.map { BrokerDefaults.registered($0.features)[name] }
+        }
+        rules = Set(texts.compactMap(\.self)).sorted()
+            .compactMap { TopicRules(settingText: SettingTable.normalized(name, $0, .broker)) }
+            .filter { !$0.isEmpty }
         if rules.isEmpty { return nil }
+        let shared = own.replacing(.thisBroker, with: [:]).values.replacing(.allBrokers, with: stored).values
         defaults = BrokerDefaults(image).keepingMost(in: shared)
         ownTopics = [SchemaTopic.name, shared[BrokerSettings.auditTopic]].compactMap(\.self)
     }
@@ -41,10 +49,12 @@ struct TopicJudge: Sendable {
     }
 
     /// The rules that a topic breaks, with its values.
-    func brokenRules(of topic: TopicShape) -> [(rule: TopicRules.Rule, value: Int64)] {
+    func brokenRules(of topic: TopicShape) -> [(rule: TopicRules.Rule, value: TopicRules.Value)] {
         if InternalTopic(name: topic.name) != nil || ownTopics.contains(topic.name) { return [] }
-        return rules.rules(for: topic.name).compactMap { rule in
-            value(rule.property, of: topic).flatMap { rule.range.contains($0) ? nil : (rule, $0) }
+        var seen: Set<TopicRules.Rule> = []
+        return rules.flatMap { $0.rules(for: topic.name) }.compactMap { rule in
+            guard let value = value(rule.property, of: topic), !rule.allows(value) else { return nil }
+            return seen.insert(rule).inserted ? (rule, value) : nil
         }
     }
 
@@ -53,42 +63,45 @@ struct TopicJudge: Sendable {
         -> String?
     {
         for (rule, value) in brokenRules(of: topic) {
-            if let old, let former = old.judge.value(rule.property, of: old.topic),
-                (min(former, rule.range.lowerBound)...max(former, rule.range.upperBound)).contains(value)
-            {
-                continue
-            }
+            if let old, rule.allows(value, after: old.judge.value(rule.property, of: old.topic)) { continue }
             return "topic \(topic.name) would break the rule \(rule.text) of "
-                + "\(BrokerSettings.topicRules.name): its \(rule.property.rawValue) would be "
+                + "\(BrokerSettings.topicRules.name): its \(rule.property.name) would be "
                 + rule.property.text(value)
         }
         return nil
     }
 
     /// Nil for the retention of a topic that is only compacted, and so has none.
-    private func value(_ property: TopicRules.Property, of topic: TopicShape) -> Int64? {
-        var values: TopicSettingValues {
-            TopicSettingValues(
-                broker: defaults, own: topic.settings, replicationFactor: max(topic.replicaCount, 1))
+    private func value(_ property: TopicRules.Property, of topic: TopicShape) -> TopicRules.Value? {
+        guard case .setting(let name) = property else {
+            return .number(Int64(property == .replicas ? topic.replicaCount : topic.partitionCount))
         }
-        switch property {
-        case .replicas: return Int64(topic.replicaCount)
-        case .partitions: return Int64(topic.partitionCount)
-        case .minimumInSyncReplicas:
-            return Int64(min(values[TopicSettings.minimumInSyncReplicas], topic.replicaCount))
-        case .retentionMilliseconds, .retentionBytes:
-            let values = values
+        let values = TopicSettingValues(
+            broker: defaults, own: topic.settings, replicationFactor: max(topic.replicaCount, 1))
+        switch name {
+        case TopicSettings.minimumInSyncReplicas.name:
+            return .number(Int64(min(values[TopicSettings.minimumInSyncReplicas], topic.replicaCount)))
+        case TopicSettings.retentionMilliseconds.name, TopicSettings.retentionBytes.name:
             if values[TopicSettings.cleanupPolicy] == [.compact] { return nil }
             let removal = RemovalPolicy(values)
-            return property == .retentionBytes ? removal.byteCount : removal.milliseconds
+            return .number(
+                name == TopicSettings.retentionBytes.name ? removal.byteCount : removal.milliseconds)
+        case TopicSettings.localRetentionMilliseconds.name where values.text(name) == Self.asTotalRetention:
+            return value(.setting(TopicSettings.retentionMilliseconds.name), of: topic)
+        case TopicSettings.localRetentionBytes.name where values.text(name) == Self.asTotalRetention:
+            return value(.setting(TopicSettings.retentionBytes.name), of: topic)
+        default: return property.value(values.text(name) ?? "")
         }
     }
 
+    private static let asTotalRetention = "-2"
+
     /// The values of topics that set nothing, or only their cleanup policy.
-    private var valuesByDefault: [Int64?] {
+    private var valuesByDefault: [TopicRules.Value?] {
+        let properties: [TopicRules.Property] = rules.flatMap(\.properties)
         var topic = TopicShape(name: "", partitionCount: 1, replicaCount: .max, settings: [:])
-        let plain = TopicRules.Property.allCases.map { value($0, of: topic) }
+        let plain = properties.map { value($0, of: topic) }
         topic.settings = [TopicSettings.cleanupPolicy.name: "delete"]
-        return plain + TopicRules.Property.allCases.map { value($0, of: topic) }
+        return plain + properties.map { value($0, of: topic) }
     }
 }

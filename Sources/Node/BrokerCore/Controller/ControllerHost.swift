@@ -57,11 +57,15 @@ package final class ControllerHost: MetadataObserver, ControllerClient, @uncheck
     package var parts: [any ControllerPart] = []
     /// Set before the start.
     package var identity: IdentityGuard?
+    /// Stops a node whose settings would weaken its cluster's access control. Set before the start.
+    package var gaveUp: (() -> Void)?
     /// Writes snapshots and makes plans, so that the lane waits for neither.
     package let workers: BlockingWork
     private var clockMemory: ClockMemory
     private var lastLeaderID: Int32?
     private var hasWarnedAboutDirectories = false
+    /// Whether the node has compared its authorizer with the current metadata once.
+    private var hasCheckedAuthorizer = false
 
     package var controller: Controller { quorumMember.controller }
     package var image: MetadataImage { controller.image }
@@ -102,6 +106,7 @@ package final class ControllerHost: MetadataObserver, ControllerClient, @uncheck
         if core.configuration.isWholeQuorum {
             if try controller.start(registering: registration) {
                 quorumMember.isAlone = true
+                hasCheckedAuthorizer = true
                 let epoch = controller.image.brokers[core.nodeID]?.epoch ?? -1
                 membership.wasRegistered(registration, epoch: epoch)
                 return controller.image
@@ -365,11 +370,29 @@ package final class ControllerHost: MetadataObserver, ControllerClient, @uncheck
         identity?.metadataMoved()
         if quorumState() != feed.quorum { updateQuorumState() }
         if !hasWarnedAboutDirectories { hasWarnedAboutDirectories = warnAboutMissingDirectories() }
+        checkAuthorizer()
         membership.metadataMoved()
     }
 
+    /// A controller refuses such a broker too, but not if Kafka or an earlier release runs it. And the node
+    /// must leave the quorum, where it would answer every client.
+    private func checkAuthorizer() {
+        guard hasCaughtUp || membership.state == .learning,
+            !core.configuration.settings.isSet(BrokerSettings.authorizer)
+        else { return }
+        let isStarting: Bool = !hasCheckedAuthorizer || membership.state == .registering
+        hasCheckedAuthorizer = true
+        guard let obstacle = AuthorizerCheck.obstacle(for: core.nodeID, isStarting: isStarting, image),
+            let stopNode = gaveUp.take()
+        else { return }
+        core.logger.log(
+            .error, "node stops: it would not enforce access control", [LogField("reason", obstacle)])
+        if membership.state != .serving { membership.end() }
+        stopNode()
+    }
+
     /// Derives the rules for commands, and the quotas for them, from the controller's own metadata.
-    private func updatePolicy() {
+    func updatePolicy() {
         let settings = core.configuration.settings.overridden(by: controller.image, nodeID: core.nodeID)
         controller.policy = BrokerConfiguration.policy(settings)
         mutations.update(controller.image.clientQuotas)

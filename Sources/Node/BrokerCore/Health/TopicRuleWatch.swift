@@ -14,6 +14,8 @@ package final class TopicRuleWatch: NodeWatch {
     private var isStale = false
     private var isBusy = false
     private var hasEnded = false
+    /// Whether any broker has registered rules, which apply although this node's settings may have none.
+    private var brokersHaveRules = false
 
     /// Collects the changes of a burst.
     private static let delayMilliseconds: Int64 = 500
@@ -22,15 +24,22 @@ package final class TopicRuleWatch: NodeWatch {
 
     package init(_ broker: BrokerLane) { self.broker = broker }
 
-    package func serve() { noteChange() }
+    package func serve() { noteChange(ofBrokers: true) }
 
-    package func metadataChanged(_ delta: MetadataDelta) { noteChange() }
+    package func metadataChanged(_ delta: MetadataDelta) {
+        noteChange(ofBrokers: !delta.changedBrokers.isEmpty)
+    }
 
     package func end() { hasEnded = true }
 
-    private func noteChange() {
+    private func noteChange(ofBrokers: Bool = false) {
+        if ofBrokers {
+            brokersHaveRules = broker.core.metadata.comparedBrokers.contains {
+                BrokerDefaults.registered($0.features)[BrokerSettings.topicRules.name]?.isEmpty == false
+            }
+        }
         let rules = broker.core.settings.text(BrokerSettings.topicRules.name) ?? ""
-        if rules.isEmpty && findings.isEmpty { return }
+        if rules.isEmpty && findings.isEmpty && !brokersHaveRules { return }
         isStale = true
         if isBusy { return }
         isBusy = true

@@ -32,7 +32,7 @@ package final class BrokerLane: @unchecked Sendable {
     package let logLane: LogLane
     package let controller: ControllerAccess
     /// Nil without an authorizer: every caller may do everything.
-    package let accessPolicy: AccessPolicy?
+    package private(set) var accessPolicy: AccessPolicy?
     /// Whether there is an authorizer, for requests that come often.
     package let isAuthorizing: Bool
     package let audit: AuditLog
@@ -285,6 +285,8 @@ package final class BrokerLane: @unchecked Sendable {
 
     private func updateSettings() {
         core.updateSettings()
+        accessPolicy?.allowsEveryoneWithoutEntries =
+            core.settings[BrokerSettings.allowsEveryoneWithoutEntries].isSet
         core.logs.cordonedPaths = core.configuration.cordonedPaths(core.settings)
         messenger.updateSettings()
         updateQuotas()
@@ -306,7 +308,10 @@ package final class BrokerLane: @unchecked Sendable {
             updateSettings()
             for service in services { service.settingsChanged() }
             roles.settingsChanged()
-            if index == 0 { controller.host?.membership.settingsChanged() }
+            if index == 0, let host = controller.host {
+                host.membership.settingsChanged()
+                host.updatePolicy()
+            }
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }

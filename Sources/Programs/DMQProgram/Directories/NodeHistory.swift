@@ -18,6 +18,16 @@ struct NodeHistory {
             || hasFile(".dmq_brokerepoch")
     }
 
+    /// The same, but also true if this user may not look into the directories.
+    var mayHaveRun: Bool {
+        do {
+            for path in paths { _ = try PosixFileSystem().attributes(of: path + "/.lock") }
+        } catch {
+            return true
+        }
+        return hasRun
+    }
+
     var appliesMountedSettings: Bool { hasFile(Self.markerName) || !hasRun }
 
     private func hasFile(_ name: String) -> Bool { paths.contains { ImageVariables.exists("\($0)/\(name)") } }

@@ -32,6 +32,8 @@ struct ServerSettings {
     private(set) var notes: [String] = []
     private(set) var environment: EnvironmentSettings
     private let places: DataPlaces
+    /// Whether a value of `--listen` has only a port.
+    let hasPortWithoutHost: Bool
     /// The log directory, if no file, option or variable names one.
     private var fallbackDirectory: String?
     private var directoryError: SettingError?
@@ -106,6 +108,7 @@ struct ServerSettings {
             defaults = topology.defaults
         }
         commandLine = pairs
+        hasPortWithoutHost = command.texts("listen").contains { !$0.contains(":") }
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
         isEnvironmentIgnored = isIgnored
         let variables = isIgnored ? [:] : ProcessEnvironment.all

@@ -12,12 +12,16 @@ enum SettingsCheck {
         var errors = settings.allErrors(review)
         var mistakes = review.warnings.filter(\.isMistake).map(\.description)
         var notes: [String] = []
+        var listensLocally = false
         if errors.isEmpty {
             do throws(SettingErrors) {
                 let configuration = try settings.plan(review.values)
                 notes = settings.directoryWarnings(configuration) + configuration.security.notes
                 notes += [configuration.metadataLogExposure].compactMap { $0 }
                 mistakes += configuration.security.mistakes
+                if settings.hasPortWithoutHost || !review.values.isSet(BrokerSettings.listeners) {
+                    listensLocally = configuration.listeners.contains { $0.bind.host == "127.0.0.1" }
+                }
                 if ServiceSandbox.confines(settingsAt: path) {
                     mistakes += configuration.storagePaths.compactMap(ServiceSandbox.obstacle)
                 }
@@ -42,6 +46,11 @@ enum SettingsCheck {
             try output.line("note: \(note)")
         }
         for warning in ignored { try output.line("note: \(warning)") }
+        if settings.history.mayHaveRun {
+            for sentence in ChangedDefaults(review.values, listensLocally: listensLocally).sentences {
+                try output.line("changed in \(ChangedDefaults.release): \(sentence)")
+            }
+        }
         let isValid = errors.isEmpty && mistakes.isEmpty
         try output.line(
             isValid
