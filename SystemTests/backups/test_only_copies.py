@@ -328,7 +328,7 @@ def test_a_backup_keeps_offsets_and_permissions_that_the_cluster_cannot_show(sys
     node.dmq("backup", node.backup)
     before = node.content()
     node.broker.stop()
-    node.start()
+    node.start({"authorizer.class.name": ""})
     node.dmq("backup", node.backup)
     node.dmq("topic", "delete", "events")
     node.dmq("config", "set", "--broker", "all", "log.retention.ms=1")

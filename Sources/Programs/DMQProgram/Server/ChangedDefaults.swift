@@ -30,8 +30,12 @@ struct ChangedDefaults {
                     + "authorizer; set the key, or set it empty"
             ),
             (
-                has("sasl.oauthbearer.jwks.endpoint.url") && !has("sasl.oauthbearer.expected.issuer"),
+                lacksExpectation(of: "issuer"),
                 "a key set needs the issuer of its tokens; set sasl.oauthbearer.expected.issuer"
+            ),
+            (
+                lacksExpectation(of: "audience"),
+                "a key set needs the audience of its tokens; set sasl.oauthbearer.expected.audience"
             ),
             (
                 hasKerberos && !has("sasl.enabled.mechanisms"),
@@ -54,6 +58,11 @@ struct ChangedDefaults {
             (true, "new files and directories are private; run tools that read them as the node's user"),
         ]
         return table.filter(\.concernsNode).map(\.sentence)
+    }
+
+    private func lacksExpectation(of claim: String) -> Bool {
+        has("sasl.oauthbearer.jwks.endpoint.url") && !has("sasl.oauthbearer.expected.\(claim)")
+            && !has("sasl.oauthbearer.allow.unverified.\(claim)")
     }
 
     /// Whether a key is set for the node, or for one of its listeners.

@@ -100,6 +100,11 @@ ssl.truststore.location=/etc/dmq/tls/ca.crt
 {{- if .Values.scram.enabled }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node;User:admin{{ with get $settings "super.users" }};{{ include "dmq.property" . }}{{ end }}
+{{- else if not (hasKey $settings "authorizer.class.name") }}
+{{- $allowed := .Values.allowRemoval | default list }}
+{{- if or (has "scram" $allowed) (has "authorizer.class.name" $allowed) }}
+authorizer.class.name=
+{{- end }}
 {{- end }}
 {{- range $key, $value := $settings }}
 {{- if not (and $.Values.scram.enabled (eq $key "super.users")) }}
