@@ -48,7 +48,8 @@ struct ChangedDefaults {
             ),
             (
                 !has("dmq.set.aside.ms"),
-                "set-aside records last at least as long as the default retention; dmq.set.aside.ms limits that"
+                "set-aside records last at least as long as the default retention; to limit that, set "
+                    + "dmq.set.aside.ms"
             ),
             (
                 !has("dmq.record.validation"),

@@ -33,7 +33,7 @@ struct ServerSettings {
     private(set) var environment: EnvironmentSettings
     private let places: DataPlaces
     /// Whether a value of `--listen` has only a port.
-    let hasPortWithoutHost: Bool
+    private(set) var hasPortWithoutHost = false
     /// The log directory, if no file, option or variable names one.
     private var fallbackDirectory: String?
     private var directoryError: SettingError?
@@ -69,6 +69,7 @@ struct ServerSettings {
         // A pipe can be read only once.
         let named = try command.textIfGiven("config").map(Self.read)
         try self.init(command, file: named, mountedPath: nil, readsEnvironment: readsEnvironment)
+        hasPortWithoutHost = command.texts("listen").contains { !$0.contains(":") }
         guard readsImage else { return }
         // An earlier release has its data where the settings point without a mounted file.
         let applies = history.appliesMountedSettings
@@ -108,7 +109,6 @@ struct ServerSettings {
             defaults = topology.defaults
         }
         commandLine = pairs
-        hasPortWithoutHost = command.texts("listen").contains { !$0.contains(":") }
         let isIgnored = !readsEnvironment || command.flag(Subcommand.ignoreEnvironment)
         isEnvironmentIgnored = isIgnored
         let variables = isIgnored ? [:] : ProcessEnvironment.all
