@@ -59,6 +59,7 @@ def test_only_an_explicit_value_deletes_more(system, voters, key, value):
     eventually(lambda: "entry" not in cluster.dmq("consume", "witness", "-e"))
     assert "entry" in cluster.dmq("consume", "ledger", "-e")
     assert "setting is missing" in cluster.log(1)
+    eventually(lambda: "is missing on broker" in cluster.health())
 
     cluster.settings |= {"log.retention.hours": 336, "log.cleanup.policy": "delete"}
     restart(cluster)

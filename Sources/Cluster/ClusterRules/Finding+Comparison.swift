@@ -96,6 +96,14 @@ extension Finding {
             nodes: groups.dropLast().flatMap(\.value).sorted())
     }
 
+    /// A broker's settings lack a line whose last value stays in force.
+    public static func ofVanishedSetting(_ name: String, value: String, broker: Int32) -> Finding {
+        Finding(
+            .defaultDiffers, .advice, .broker,
+            "\(name) is missing on broker \(broker), and stays \(value.isEmpty ? "empty" : value) as before",
+            remedy: "dmq server --set \(name)=VALUE", nodes: [broker])
+    }
+
     /// Replicas lack their oldest records; nil if there are none.
     public static func ofLateStarts(_ partitions: [TopicPartition], broker: Int32) -> Finding? {
         guard !partitions.isEmpty else { return nil }

@@ -276,9 +276,7 @@ public final class BrokerNode: @unchecked Sendable {
     private func warnAboutVanishedSettings(_ image: MetadataImage) {
         let nodeID: Int32 = configuration.nodeID
         let settings = configuration.settings.overridden(by: image, nodeID: nodeID)
-        let given = SettingLayer.allCases.filter { $0 != .defaults }.map(settings.texts)
-        let remembered = BrokerDefaults.remembered(from: image.brokers[nodeID], missingIn: given)
-        for (name, value) in remembered.sorted(by: { $0.key < $1.key }) {
+        for (name, value) in BrokerDefaults.vanished(from: settings, of: image.brokers[nodeID]) {
             logger.log(
                 .warn, "setting is missing: its last value stays until another one is set",
                 [LogField("setting", name), LogField("value", value)])

@@ -17,8 +17,8 @@ enum AuthorizerCheck {
             }
         }
         return reason.map {
-            "node \(nodeID) lacks \(key), but \($0); set it to \(AuthorizerChoice.standard.rawValue), or, to "
-                + "let every client do everything, start with --set \(key)="
+            "node \(nodeID) lacks \(key), but \($0); set it to \(AuthorizerChoice.standard.rawValue), with "
+                + "the cluster's super.users, or, to let every client do everything, start with --set \(key)="
         }
     }
 

@@ -48,7 +48,7 @@ package struct BrokerDefaults {
     }
 
     /// The registered values of a broker that stay in force although none of `layers` has them.
-    package static func remembered(from broker: BrokerImage?, missingIn layers: [[String: String]])
+    private static func remembered(from broker: BrokerImage?, missingIn layers: [[String: String]])
         -> [String: String]
     {
         let former: [String: String] = registered(broker?.features ?? [:])
@@ -58,6 +58,14 @@ package struct BrokerDefaults {
             remembered[setting.name] = value
         }
         return remembered
+    }
+
+    /// The values that apply to a broker only because an earlier start had them, sorted by name.
+    package static func vanished(from settings: SettingValues, of broker: BrokerImage?)
+        -> [(key: String, value: String)]
+    {
+        let given = SettingLayer.allCases.filter { $0 != .defaults }.map(settings.texts)
+        return remembered(from: broker, missingIn: given).sorted { $0.key < $1.key }
     }
 
     init(_ image: MetadataImage) {

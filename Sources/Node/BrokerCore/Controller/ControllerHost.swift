@@ -382,6 +382,8 @@ package final class ControllerHost: MetadataObserver, ControllerClient, @uncheck
         else { return }
         let isStarting: Bool = !hasCheckedAuthorizer || membership.state == .registering
         hasCheckedAuthorizer = true
+        // Controllers do not register, so ACLs cannot wait for them. Standbys stay, or the quorum could end.
+        guard isStarting || controller.isActive || core.configuration.roles.contains(.broker) else { return }
         guard let obstacle = AuthorizerCheck.obstacle(for: core.nodeID, isStarting: isStarting, image),
             let stopNode = gaveUp.take()
         else { return }

@@ -30,6 +30,14 @@ package final class NodeComparison: NodeWatch {
         let offline = core.metadata.comparedBrokers.filter(\.isFenced).map(\.id)
         let unknown = Finding.ofUnknownClocks(core.clock.withTable { $0.awaited }.filter(offline.contains))
         return Finding.ofClocks(core.clock.readings, offline: offline) + [unknown].compactMap(\.self)
-            + BrokerDefaults(core.metadata).findings
+            + BrokerDefaults(core.metadata).findings + ofVanishedSettings
+    }
+
+    /// One broker speaks for all: if the others have another value, that is reported as a difference.
+    private var ofVanishedSettings: [Finding] {
+        let core = broker.core
+        return BrokerDefaults.vanished(from: core.settings, of: core.metadata.brokers[core.nodeID]).map {
+            Finding.ofVanishedSetting($0.key, value: $0.value, broker: core.nodeID)
+        }
     }
 }

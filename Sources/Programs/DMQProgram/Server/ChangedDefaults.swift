@@ -22,7 +22,8 @@ struct ChangedDefaults {
         let table: [(concernsNode: Bool, sentence: String)] = [
             (
                 listensLocally,
-                "only this machine is served; for all addresses, set listeners=PLAINTEXT://:9092"
+                "only this machine is served; for all addresses, set listeners=PLAINTEXT://:9092, or give "
+                    + "--listen :PORT"
             ),
             (
                 !has("authorizer.class.name"),

@@ -100,7 +100,8 @@ ssl.truststore.location=/etc/dmq/tls/ca.crt
 {{- if .Values.scram.enabled }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:node;User:admin{{ with get $settings "super.users" }};{{ include "dmq.property" . }}{{ end }}
-{{- else if not (hasKey $settings "authorizer.class.name") }}
+{{- else if not (or (hasKey $settings "authorizer.class.name") .Values.env .Values.envFrom) }}
+{{- /* The empty key would win over a variable that names the authorizer. */}}
 {{- $allowed := .Values.allowRemoval | default list }}
 {{- if or (has "scram" $allowed) (has "authorizer.class.name" $allowed) }}
 authorizer.class.name=
