@@ -19,6 +19,7 @@ struct ChangedDefaults {
         let hasKerberos: Bool = texts.contains {
             $0.key.hasSuffix("sasl.jaas.config") && $0.value.contains("Krb5LoginModule")
         }
+        let hasPeers: Bool = has("controller.quorum.voters") || has("controller.quorum.bootstrap.servers")
         let table: [(concernsNode: Bool, sentence: String)] = [
             (
                 listensLocally,
@@ -37,6 +38,12 @@ struct ChangedDefaults {
             (
                 lacksExpectation(of: "audience"),
                 "a key set needs the audience of its tokens; set sasl.oauthbearer.expected.audience"
+            ),
+            (
+                hasPeers && has("sasl.jaas.config") && !has("controller.listener.names")
+                    && !has("super.users"),
+                "only nodes may read the metadata log; if nodes log in as different users, add them to "
+                    + "super.users"
             ),
             (
                 hasKerberos && !has("sasl.enabled.mechanisms"),
