@@ -90,10 +90,18 @@ extension Finding {
         guard groups.count > 1 else { return nil }
         func shown(_ value: String) -> String { value.isEmpty ? "empty" : value }
         let list = groups.map { "\(shown($0.key)) on \(brokerList($0.value))" }.joined(separator: " and ")
-        let effect = applied.map { "; until they agree it is \(shown($0)) for all, which keeps more data" }
+        let effect = applied.map { "; until they agree it is \(shown($0)) for all, which protects more" }
         return Finding(
             .defaultDiffers, .advice, .broker, "\(name) is \(list)\(effect ?? "")", remedy: remedy,
             nodes: groups.dropLast().flatMap(\.value).sorted())
+    }
+
+    /// A broker's settings lack a line whose last value stays in force.
+    public static func ofVanishedSetting(_ name: String, value: String, broker: Int32) -> Finding {
+        Finding(
+            .defaultDiffers, .advice, .broker,
+            "\(name) is missing on broker \(broker), and stays \(value.isEmpty ? "empty" : value) as before",
+            remedy: "dmq server --set \(name)=VALUE", nodes: [broker])
     }
 
     /// Replicas lack their oldest records; nil if there are none.
