@@ -28,7 +28,9 @@ struct PostedRecords {
         try self.init(
             Self.read(call), topic: call.text("topic"), keepsIDs: call.text(Self.keepIDs.name) == "true", call
         )
-        let texts = WriteWarnings(topic: call.text("topic"), call: call).texts(about: records)
+        let warnings = WriteWarnings(topic: call.text("topic"), call: call)
+        try warnings.checkDeliveryTimes(of: records)
+        let texts = warnings.texts(about: records)
         if !texts.isEmpty { warning = ([warning].compactMap(\.self) + texts).joined(separator: " ") }
     }
 

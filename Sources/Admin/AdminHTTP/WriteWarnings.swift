@@ -26,13 +26,30 @@ struct WriteWarnings {
         [ofRetention(records), ofSchemas(records)].compactMap(\.self)
     }
 
+    /// - Throws: if retention would delete a job before its time of delivery.
+    func checkDeliveryTimes(of records: [Record]) throws(RequestRefusal) {
+        var check: DeliveryCheck?
+        for (index, record) in records.enumerated() {
+            guard let due = QueueHeader.deliveryTime(in: record.headers) else { continue }
+            if check == nil { check = DeliveryCheck(topic: topic, setting: topicSettings()) }
+            if let reason = check?.refusal(due: due, timestamp: record.timestamp, now: call.timestamp) {
+                throw RequestRefusal(RecordFault(reason), record: index)
+            }
+        }
+    }
+
+    /// Looks up the topic's settings. It finds none if the caller may not see them.
+    private func topicSettings() -> (String) -> String? {
+        let maySee = (try? call.may(.describeConfigurations, topic: topic)) == true
+        let entries = maySee ? try? SettingEndpoints.settings(ofTopic: topic, call) : nil
+        return { name in entries?.first { $0.name == name }?.value }
+    }
+
     private func ofRetention(_ records: [Record]) -> String? {
         let now = call.timestamp
         let old = records.indices.filter { RetentionCheck.isOld(records[$0].timestamp, now: now) }
         guard let index = old.min(by: { records[$0].timestamp < records[$1].timestamp }) else { return nil }
-        let maySee = (try? call.may(.describeConfigurations, topic: topic)) == true
-        let entries = maySee ? try? SettingEndpoints.settings(ofTopic: topic, call) : nil
-        let check = RetentionCheck(topic: topic) { name in entries?.first { $0.name == name }?.value }
+        let check = RetentionCheck(topic: topic, setting: topicSettings())
         return check.warning(about: records[index].timestamp, now: now).map {
             "Record \(index): \($0); raise retention.ms, or set cleanup.policy=compact for a table."
         }

@@ -84,36 +84,45 @@ public struct ClientQuotaFilter: Hashable, Sendable {
 
 /// All quotas of clients.
 public struct ClientQuotasImage: Equatable, Sendable {
-    private var quotas: [ClientQuotaEntity: [String: Double]] = [:]
+    private var quotas = ShardedTable<ClientQuotaEntity, [String: Double]>()
+    /// The number of entities that have a quota, by its key.
+    private var entityCounts: [String: Int] = [:]
 
     /// Creates an image without quotas.
     public init() {}
 
     public var isEmpty: Bool { quotas.isEmpty }
 
+    /// Whether any entity has a quota with this key.
+    public func hasQuota(_ key: String) -> Bool { entityCounts[key] != nil }
+
     /// The quotas of an entity by their keys, such as `producer_byte_rate`.
     public subscript(entity: ClientQuotaEntity) -> [String: Double] { quotas[entity] ?? [:] }
 
     /// All entities with their quotas, in no particular order.
-    public var all: some Collection<(key: ClientQuotaEntity, value: [String: Double])> & Sendable { quotas }
+    public var all: some Sequence<(key: ClientQuotaEntity, value: [String: Double])> { quotas.entries }
 
     /// The entities that match `filter`, with their quotas, in a deterministic order.
     public func matching(_ filter: ClientQuotaFilter) -> [(ClientQuotaEntity, [String: Double])] {
-        quotas.filter { filter.accepts($0.key) }.map { ($0.key, $0.value) }
+        all.filter { filter.accepts($0.key) }.map { ($0.key, $0.value) }
             .sorted { $0.0.description < $1.0.description }
     }
 
     mutating func set(_ record: ClientQuotaRecord) -> ClientQuotaEntity {
         let entity = ClientQuotaEntity(
             record.entity.map { ClientQuotaEntity.Part(type: $0.entityType, name: $0.entityName) })
-        quotas[entity, default: [:]][record.key] = record.remove ? nil : record.value
-        if quotas[entity]?.isEmpty ?? false { quotas[entity] = nil }
+        var values: [String: Double] = self[entity]
+        let otherCount: Int = entityCounts[record.key, default: 0] - (values[record.key] == nil ? 0 : 1)
+        let count: Int = otherCount + (record.remove ? 0 : 1)
+        entityCounts[record.key] = count == 0 ? nil : count
+        values[record.key] = record.remove ? nil : record.value
+        quotas.update(entity) { $0 = values.isEmpty ? nil : values }
         return entity
     }
 
     /// Appends the records that recreate these quotas, in a deterministic order, for a snapshot.
     func appendRecords(to records: inout [MetadataRecord]) {
-        for (entity, values) in quotas.sorted(by: { $0.key.description < $1.key.description }) {
+        for (entity, values) in all.sorted(by: { $0.key.description < $1.key.description }) {
             for (key, value) in values.sorted(by: { $0.key < $1.key }) {
                 records.append(.clientQuota(entity.record(key, value)))
             }

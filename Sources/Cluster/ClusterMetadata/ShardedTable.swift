@@ -7,6 +7,8 @@ struct ShardedTable<Key: Hashable & Sendable, Value: Equatable & Sendable>: Equa
     var isEmpty: Bool { shards.isEmpty }
     /// In no order.
     var values: some Sequence<Value> { shards.values.lazy.flatMap { $0.values } }
+    /// In no order.
+    var entries: some Sequence<(key: Key, value: Value)> { shards.values.joined() }
 
     subscript(key: Key) -> Value? { shards[Self.shard(of: key)]?[key] }
 

@@ -4,7 +4,15 @@ public enum TopicProtection {
 
     /// Whether a topic with these settings of its own is protected.
     public static func isOn(in settings: [String: String]) -> Bool {
-        settings[setting].map { $0.filter { !$0.isWhitespace }.lowercased() } == "true"
+        value(in: settings) == "true"
+    }
+
+    /// Whether these settings of a topic's own lift the protection in so many words. Only then may an
+    /// internal topic be deleted.
+    public static func isLifted(in settings: [String: String]) -> Bool { value(in: settings) == "false" }
+
+    private static func value(in settings: [String: String]) -> String? {
+        settings[setting].map { $0.filter { !$0.isWhitespace }.lowercased() }
     }
 
     /// The text of a refusal.

@@ -108,6 +108,16 @@ extension Finding {
             nodes: [own.nodeID])
     }
 
+    /// Empty voters found no cluster, because a voter that does not answer may have one.
+    public static func ofMissingFounders(_ ids: [Int32]) -> Finding {
+        Finding(
+            .noQuorumLeader, .broken, .quorum,
+            "a new cluster needs all its voters once, and there is no answer from \(idList("voter", ids))",
+            remedy: "start all voters; if no cluster has existed before and a voter cannot run yet, restart "
+                + "the others with dmq.quorum.founding.wait.ms=0",
+            nodes: ids)
+    }
+
     /// A node without a leader needs voters that were only taken out of its settings.
     public static func ofUnlistedVoters(_ ids: [Int32], node: Int32) -> Finding {
         Finding(

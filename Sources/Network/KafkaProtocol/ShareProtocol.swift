@@ -26,6 +26,17 @@ public enum QueueHeader {
     /// The earliest time of delivery, in milliseconds since the Unix epoch.
     public static let deliverAt = "dmq-deliver-at"
 
+    /// Parses the value of `deliverAt`. Programs that compute the time in floating point write a fraction.
+    public static func deliveryTime(_ value: [UInt8]) -> Int64? {
+        let text = String(decoding: value, as: UTF8.self)
+        return Int64(text) ?? Double(text).flatMap { Int64(exactly: $0.rounded(.up)) }
+    }
+
+    /// The time of delivery that the last header `deliverAt` with a value names; nil without one.
+    public static func deliveryTime(in headers: [RecordHeader]) -> Int64? {
+        headers.last { $0.value != nil && $0.key.elementsEqual(deliverAt.utf8) }?.value.flatMap(deliveryTime)
+    }
+
     /// The beginning of the headers that say where a dead letter comes from, and why (KIP-1191).
     public static let deadLetterPrefix = "__dlq.errors."
     public static let topic = deadLetterPrefix + "topic"

@@ -75,7 +75,7 @@ extension SettingValues {
         result.maximumSize = self[BrokerSettings.groupMaximumSize]
         result.maximumGroupCount = self[BrokerSettings.coordinatorMaximumEntries]
         result.offsetMetadataByteCount = self[BrokerSettings.offsetMetadataBytes]
-        result.offsetsRetention = Int64(self[BrokerSettings.offsetsRetentionMinutes]) * 60_000
+        result.offsetsRetention = offsetsRetentionMilliseconds
         result.offsetsRetentionCheck = self[BrokerSettings.offsetsRetentionCheckMilliseconds]
         result.consumerSession = Int64(self[BrokerSettings.consumerGroupSessionMilliseconds])
         result.consumerHeartbeat = Int64(self[BrokerSettings.consumerGroupHeartbeatMilliseconds])

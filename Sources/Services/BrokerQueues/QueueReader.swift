@@ -93,15 +93,10 @@ struct QueueReader {
         while settings.readsDeliveryTimes, let header = headers.next() {
             if header.key.byteCount != Self.deliverAt.count { continue }
             guard Array(copying: header.key) == Self.deliverAt, let value = header.value else { continue }
-            own = Self.time(String(decoding: [UInt8](copying: value), as: UTF8.self))
+            own = QueueHeader.deliveryTime([UInt8](copying: value))
         }
         let offset = record.offset.rawValue
         state.admit(offset..<offset + 1, time: max(time, own ?? 0), key: key, now)
-    }
-
-    /// Programs that compute the time in floating point write a fraction.
-    private static func time(_ text: String) -> Int64? {
-        Int64(text) ?? Double(text).flatMap { Int64(exactly: $0.rounded(.up)) }
     }
 
     // MARK: Deliveries

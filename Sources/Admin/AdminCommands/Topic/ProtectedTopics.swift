@@ -1,6 +1,7 @@
 internal import ClusterMetadata
 internal import ClusterTools
 import DMQClient
+import RecordFormat
 internal import Settings
 
 /// Finds protected topics ahead of the broker: for dry runs, for commands of several steps, and because
@@ -12,7 +13,9 @@ enum ProtectedTopics {
         let setting = TopicSettings.isProtected.name
         for name in names {
             let entries = try? await admin.describeSettings(of: .topic(name), names: [setting])
-            if let value = entries?.first?.value, TopicProtection.isOn(in: [setting: value]) {
+            guard let entry = entries?.first, let value = entry.value else { continue }
+            let isGuarded: Bool = InternalTopic(name: name) != nil && entry.source != "DYNAMIC_TOPIC_CONFIG"
+            if isGuarded || TopicProtection.isOn(in: [setting: value]) {
                 throw CommandFailure(TopicProtection.refusal(name, harm))
             }
         }

@@ -1,6 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import Settings
 
 /// A topic that a share group reads over REST.
 ///
@@ -41,6 +42,15 @@ struct QueueSubscription: Hashable, Sendable {
         return .done(())
     }
 
+    /// Whether the group's settings say where it begins. With Kafka's defaults, a new group would skip the
+    /// jobs that wait.
+    private func hasOwnStart(_ call: Call) -> Bool {
+        let entries = (try? SettingEndpoints.settings(ofGroup: group.text, call)) ?? []
+        return entries.contains {
+            $0.name == GroupSetting.offsetReset.name && $0.configSource == SettingEndpoints.groupSource
+        }
+    }
+
     private func joinIfUnknown(as member: UniqueID, _ call: Call) throws(RequestRefusal) {
         let id = group.text
         // The first look-up in a cluster creates the topic of the coordinators.
@@ -52,6 +62,10 @@ struct QueueSubscription: Hashable, Sendable {
         // A fetch must not decide where the group begins in a partition that the coordinator has yet to learn
         // of.
         if !entries.isEmpty { throw RequestRefusal(.coordinatorLoadInProgress, nil, subject: "group \(id)") }
+        guard try GroupDescription.shareGroup(id, call) != nil || hasOwnStart(call) else {
+            throw RequestRefusal.notFound(
+                "there is no queue \(id)", hint: "Create it with dmq queue create, or check its name.")
+        }
         let join = ShareGroupHeartbeatRequest(
             groupID: id, memberID: "\(member)", memberEpoch: 0, subscribedTopicNames: [topic])
         let leave = ShareGroupHeartbeatRequest(groupID: id, memberID: "\(member)", memberEpoch: -1)

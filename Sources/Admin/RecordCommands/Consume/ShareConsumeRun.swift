@@ -2,6 +2,7 @@ internal import ClusterTools
 internal import CommandSupport
 import DMQClient
 import RecordFormat
+internal import Settings
 
 /// One run of `dmq consume --share`: takes records from a queue, and accepts what was printed.
 struct ShareConsumeRun {
@@ -15,6 +16,7 @@ struct ShareConsumeRun {
 
     func run() async throws {
         let topics = try await options.topics.find(client)
+        try await requireQueue()
         var configuration = ShareConsumerConfiguration(groupID: group, topics: topics.map(\.name))
         configuration.checksChecksums = options.configuration.checksChecksums
         configuration.maximumRecordCount = 500
@@ -34,6 +36,18 @@ struct ShareConsumeRun {
                     return
                 }
             }
+        }
+    }
+
+    /// Joining would create a group with Kafka's defaults, which skips the jobs that wait. A group whose
+    /// settings say where it begins may be created so, because Kafka has no other way.
+    private func requireQueue() async throws {
+        let admin = Admin(client)
+        if try await admin.describeGroup(group).isShareGroup { return }
+        let entries = try? await admin.describeSettings(
+            of: .group(group), names: [GroupSetting.offsetReset.name])
+        guard entries?.first?.source == "GROUP_CONFIG" else {
+            throw CommandFailure("there is no queue \(group); dmq queue create makes one")
         }
     }
 }

@@ -55,16 +55,7 @@ public struct DeleteTopics: MutatingCommand {
                         .topicDeletionDisabled, "topics may not be deleted: delete.topic.enable is false")
                 }
                 let topic = try find(reference, image)
-                if image.isProtected(topic: topic.name) {
-                    throw CommandRefusal(protected: topic.name, "delete it")
-                }
-                if topic.name == SchemaTopic.name, image.ownsSchemaTopic, !image.mirrors.isReadOnly(topic.id)
-                {
-                    throw CommandRefusal(
-                        .policyViolation,
-                        "topic \(topic.name) has all schemas of the registry; to delete them, first set "
-                            + "\(SchemaTopic.writerSetting)=external on it")
-                }
+                try checkProtection(of: topic, image)
                 guard removed.insert(topic.id).inserted else {
                     throw CommandRefusal(.invalidRequest, "topic \(topic.name) is named more than once")
                 }
@@ -92,6 +83,21 @@ public struct DeleteTopics: MutatingCommand {
 
     public func refusals(in outcome: [TopicOutcome]) -> [CommandRefusal] {
         outcome.compactMap { if case .failure(let refusal) = $0.result { refusal } else { nil } }
+    }
+
+    private func checkProtection(of topic: TopicImage, _ image: MetadataImage) throws(CommandRefusal) {
+        if image.isProtected(topic: topic.name) { throw CommandRefusal(protected: topic.name, "delete it") }
+        if let contents = InternalTopic(name: topic.name)?.contents,
+            !TopicProtection.isLifted(in: image.configurations[.topic(topic.name)])
+        {
+            throw CommandRefusal(protected: topic.name, "delete \(contents)")
+        }
+        if topic.name == SchemaTopic.name, image.ownsSchemaTopic, !image.mirrors.isReadOnly(topic.id) {
+            throw CommandRefusal(
+                .policyViolation,
+                "topic \(topic.name) has all schemas of the registry; to delete them, first set "
+                    + "\(SchemaTopic.writerSetting)=external on it")
+        }
     }
 
     private func deletion(of topic: TopicImage, _ image: MetadataImage, _ context: DecisionContext)

@@ -54,10 +54,12 @@ extension BrokerConfiguration {
         if result.total < Int(Int32.max) || result.rate != nil || !result.listeners.isEmpty {
             result.nodeAddresses = addressesOfOtherVoters(addresses)
         }
+        let rateKey = "connection_creation_rate"
+        guard quotas.hasQuota(rateKey) else { return result }
         for (entity, values) in quotas.all {
-            guard let part = entity.part(ClientQuotaEntity.address),
-                let rate = values["connection_creation_rate"]
-            else { continue }
+            guard let rate = values[rateKey], let part = entity.part(ClientQuotaEntity.address) else {
+                continue
+            }
             if let name = part.name {
                 if let host = HostAddress(name) { result.addressRates[host] = rate }
             } else {

@@ -29,9 +29,14 @@ extension TopicSettingValues {
         self[TopicSettings.replicatesThroughBucket] && InternalTopic(name: topic) == nil
     }
 
-    /// Records of other topics cannot be read without their schemas, so retention spares `_schemas`.
+    /// Retention spares the internal topics, which hold the state of coordinators. It also spares `_schemas`,
+    /// because records of other topics cannot be read without their schemas.
     package func logConfiguration(of topic: String) -> LogConfiguration {
         var result = logConfiguration
+        if let isCompacted = InternalTopics.isCompacted(topic) {
+            result.cleanupPolicy = isCompacted ? .compact : .delete
+            (result.retentionMilliseconds, result.retentionByteCount) = (-1, -1)
+        }
         guard topic == SchemaTopic.name else { return result }
         (result.retentionMilliseconds, result.retentionByteCount) = (-1, -1)
         // Nodes read the topic only on demand, and must not miss a deletion however late they come.
@@ -41,6 +46,13 @@ extension TopicSettingValues {
             result.durability = .synced
         }
         return result
+    }
+
+    /// Without a limit of its own a log is compacted after `segment.ms`, so that deleted values also leave a
+    /// quiet or large log. A compaction rewrites the whole log, so short segments force at most one a day.
+    private var maximumCompactionLagMilliseconds: Int64 {
+        let own: Int64 = self[TopicSettings.maximumCompactionLagMilliseconds]
+        return own < .max ? own : max(self[TopicSettings.segmentMilliseconds], 86_400_000)
     }
 
     /// As the topic's logs take them.
@@ -68,7 +80,7 @@ extension TopicSettingValues {
         }
         result.minimumCleanableDirtyRatio = self[TopicSettings.minimumCleanableDirtyRatio]
         result.minimumCompactionLagMilliseconds = self[TopicSettings.minimumCompactionLagMilliseconds]
-        result.maximumCompactionLagMilliseconds = self[TopicSettings.maximumCompactionLagMilliseconds]
+        result.maximumCompactionLagMilliseconds = maximumCompactionLagMilliseconds
         result.deleteRetentionMilliseconds = self[TopicSettings.deleteRetentionMilliseconds]
         result.producerIDExpirationMilliseconds = Int64(
             broker[BrokerSettings.producerIDExpirationMilliseconds])

@@ -22,7 +22,7 @@ public enum ClusterChoice: Equatable, Sendable {
 ///
 /// | this node | the others | result |
 /// | --- | --- | --- |
-/// | empty | all empty, or most of them for `dmq.quorum.founding.wait.ms` | it may found a cluster |
+/// | empty | all empty, or most of them if `dmq.quorum.founding.wait.ms` is set | it may found a cluster |
 /// | empty | one has data | it never founds one, and takes a voter's cluster ID if its own is derived |
 /// | has data | one has another cluster | a finding; a new cluster without topics halts |
 /// | has data | one has another leader and other voters | a finding |
@@ -232,14 +232,19 @@ final class FoundingWatch {
         return MetadataLogError.fixedVoters(voter.fixedVoters, expected: listedVoters)
     }
 
+    /// The voters of the settings that have not answered their last question.
+    private var silentVoters: [Int32] {
+        core.configuration.knownControllers.compactMap(\.nodeID).filter { answers[$0] != true }
+    }
+
     private func hasWaitedForVoters() -> Bool {
-        let silent = core.configuration.knownControllers.compactMap(\.nodeID).filter { answers[$0] != true }
+        let silent = silentVoters
         if silent.isEmpty { return true }
-        if silent.count * 2 >= listedVoters.count {
+        let wait = Int64(core.settings[BrokerSettings.foundingWaitMilliseconds])
+        if wait < 0 || silent.count * 2 >= listedVoters.count {
             foundingTime = nil
             return false
         }
-        let wait = Int64(core.settings[BrokerSettings.foundingWaitMilliseconds])
         let time = foundingTime ?? core.lane.moment(afterMilliseconds: wait)
         foundingTime = time
         return core.lane.now >= time
@@ -263,7 +268,17 @@ final class FoundingWatch {
     var findings: [Finding] {
         let ids = controller.listedObservers
         let address = core.configuration.voters.first { $0.nodeID == ids.first }?.address.description
-        return [problem, .ofListedObservers(ids, address: address), missingSettings].compactMap(\.self)
+        return [problem ?? missingFounders, .ofListedObservers(ids, address: address), missingSettings]
+            .compactMap(\.self)
+    }
+
+    /// A majority of empty voters runs, and waits for the others.
+    private var missingFounders: Finding? {
+        let silent = silentVoters
+        guard isTroubled, !controller.hasData, !controller.hasLeader, !controller.mayFound, holder == nil,
+            !core.configuration.joinsCluster, !silent.isEmpty, silent.count * 2 < listedVoters.count
+        else { return nil }
+        return .ofMissingFounders(silent.sorted())
     }
 
     /// The first node of a grown cluster knows the others only from its disk.

@@ -46,6 +46,12 @@ package enum InternalTopics {
         return definitions.contains { $0.topic.name == name }
     }
 
+    /// Whether the coordinators of a topic rely on its compaction, or delete old records themselves. Nil for
+    /// a topic that is not internal.
+    static func isCompacted(_ name: String) -> Bool? {
+        definitions.first { $0.topic.name == name }?.isCompacted
+    }
+
     /// The definition of a topic that is created automatically; internal topics have settings of their own.
     package static func new(_ name: String, _ core: LaneCore) -> CreateTopics.NewTopic {
         guard let definition = definitions.first(where: { $0.topic.name == name }) else {

@@ -61,7 +61,7 @@ struct StrayExpiry: Sendable {
     ) {
         if folder.isUnbounded { return }
         let age = facts.nowMilliseconds.subtractingSaturated(folder.timeMilliseconds)
-        if age > facts.settings[BrokerSettings.setAsideMilliseconds] {
+        if age > facts.settings.setAsideMilliseconds {
             // A failure is logged, and the next look tries again.
             try? strays.remove(folder, because: "it is older than dmq.set.aside.ms")
             return

@@ -12,15 +12,11 @@ struct QuotaScope: Hashable, Sendable {
 /// Resolves which configured quota applies to a user and client ID.
 struct QuotaRules: Sendable {
     private let image: ClientQuotasImage
-    private let kinds: Set<String>
 
-    init(_ image: ClientQuotasImage) {
-        self.image = image
-        kinds = Set(image.all.flatMap { $0.value.keys })
-    }
+    init(_ image: ClientQuotasImage) { self.image = image }
 
     /// Whether any user or client ID has a quota of this kind.
-    func has(_ kind: QuotaKind) -> Bool { kinds.contains(kind.rawValue) }
+    func has(_ kind: QuotaKind) -> Bool { image.hasQuota(kind.rawValue) }
 
     /// Returns a client's quota and the scope that shares it. The first matching row applies (KIP-55).
     ///

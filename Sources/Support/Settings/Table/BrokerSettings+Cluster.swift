@@ -27,9 +27,9 @@ extension BrokerSettings {
         "controller.quorum.retry.backoff.ms", default: 20, .atLeast(0), .milliseconds,
         meaning: "milliseconds that a node waits before it retries a failed Raft request")
     public static let foundingWaitMilliseconds = BrokerSetting<Int>(
-        "dmq.quorum.founding.wait.ms", default: 5_000, .atLeast(0), .milliseconds,
-        meaning:
-            "milliseconds that a majority of empty voters waits for the others before it founds a cluster")
+        "dmq.quorum.founding.wait.ms", default: -1, .atLeast(-1), .milliseconds,
+        meaning: "milliseconds that a majority of empty voters waits for the others before it founds a"
+            + " cluster; -1: a new cluster needs all its voters")
     public static let quorumLingerMilliseconds = BrokerSetting<Int>(
         "controller.quorum.append.linger.ms", default: 25, .atLeast(0), .milliseconds,
         meaning: "no effect; in Kafka, the time for which the quorum leader collects records for a sync")

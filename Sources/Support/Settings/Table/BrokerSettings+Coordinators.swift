@@ -26,9 +26,9 @@ extension BrokerSettings {
         meaning: "the maximum number of groups, transactional IDs or share partitions in one partition of"
             + " a coordinator's topic; further ones are refused")
     public static let offsetsRetentionMinutes = BrokerSetting<Int>(
-        "offsets.retention.minutes", default: 10_080, .atLeast(1), .minutes,
+        "offsets.retention.minutes", default: 20_160, .atLeast(1), .minutes,
         meaning: "minutes after which committed offsets expire, if their group is empty or no"
-            + " longer subscribes to the topic")
+            + " longer subscribes to the topic; if not set, at least the broker's default of `retention.ms`")
     public static let offsetsRetentionCheckMilliseconds = BrokerSetting<Int64>(
         "offsets.retention.check.interval.ms", default: 600_000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between checks for expired committed offsets")

@@ -81,9 +81,9 @@ extension BrokerSettings {
         meaning: "appends to a log directory are rejected while its volume has fewer free bytes"
             + " than this; the metadata log may use the reserve")
     public static let setAsideMilliseconds = BrokerSetting<Int64>(
-        "dmq.set.aside.ms", default: 604_800_000, .atLeast(0), .milliseconds,
+        "dmq.set.aside.ms", default: 1_209_600_000, .atLeast(0), .milliseconds,
         meaning: "milliseconds for which records are kept that a recovery, a truncation or a repair has taken"
-            + " out of a log")
+            + " out of a log; if not set, at least the broker's default of `retention.ms`")
     public static let clockWaitMilliseconds = BrokerSetting<Int64>(
         "dmq.clock.wait.ms", default: 3_600_000, .atLeast(0), .milliseconds, .clusterWide,
         meaning: "milliseconds for which deletion by age ignores a jump of the clock or a stop of over 2 h,"

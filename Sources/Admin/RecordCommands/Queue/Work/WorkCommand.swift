@@ -32,8 +32,8 @@ package enum WorkCommand {
             ),
             CommandOption("decode", .flag, summary: "give records that have a schema to the command as JSON"),
             CommandOption(
-                "no-error-output", .flag,
-                summary: "keep the command's error output out of dead letters, and use no pipe for it"),
+                "keep-error-output", .flag,
+                summary: "store the last 2 KiB of the command's error output in dead letters"),
         ],
         arguments: .queueName, program: "the program and its arguments, which run without a shell",
         examples: [
@@ -47,7 +47,7 @@ package enum WorkCommand {
                 + "DMQ_JOB_TIMESTAMP, DMQ_JOB_ATTEMPT, and DMQ_JOB_SIZE, which is -1 for a null value.",
             "Exit status 0 accepts the job. After another status or a signal it is tried again, as long as "
                 + "it has attempts. 126 and 127 mean that a program cannot be run, and also end the worker.",
-            "A dead letter has the exit status of the last attempt, and the last 2 KiB of its error output.",
+            "A dead letter has the exit status of the last attempt.",
             "After SIGTERM or Ctrl-C the running jobs finish. A second signal stops them.",
         ])
 
@@ -113,7 +113,7 @@ struct WorkOptions {
         exits = command.flag("exit") || awaitsDelayed
         givesJSON = command.flag("json")
         decodes = command.flag("decode")
-        keepsErrorOutput = !command.flag("no-error-output")
+        keepsErrorOutput = command.flag("keep-error-output")
         program = try JobProgram(command.program)
     }
 }

@@ -1,0 +1,22 @@
+/// Times that follow the default retention of records, unless they are set.
+extension SettingValues {
+    /// How long the offsets of an empty group are kept. A group must not lose its position while the records
+    /// that it has yet to read are there.
+    public var offsetsRetentionMilliseconds: Int64 {
+        let setting = BrokerSettings.offsetsRetentionMinutes
+        let own = Int64(self[setting]) * 60_000
+        return isSet(setting) ? own : max(own, defaultRetentionMilliseconds)
+    }
+
+    /// How long set-aside records are kept. They may have been acknowledged.
+    public var setAsideMilliseconds: Int64 {
+        let setting = BrokerSettings.setAsideMilliseconds
+        return isSet(setting) ? self[setting] : max(self[setting], defaultRetentionMilliseconds)
+    }
+
+    /// The broker's default of `retention.ms`; the largest number for no limit.
+    private var defaultRetentionMilliseconds: Int64 {
+        let milliseconds: Int64 = self[TopicSettings.retentionMilliseconds]
+        return milliseconds < 0 ? .max : milliseconds
+    }
+}
