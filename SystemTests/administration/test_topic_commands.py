@@ -77,6 +77,7 @@ def test_internal_topics_are_deleted_trimmed_and_grown_only_with_force(system):
         refusal = shell.refusal(f"topic {words} __consumer_offsets")
         assert "the committed offsets of all consumer groups" in refusal
     assert shell.dmq("topic list --internal").lines == ["__consumer_offsets", "t"]
+    shell.dmq("config set --topic __consumer_offsets dmq.protected=false")
     shell.dmq("topic delete __consumer_offsets --force")
 
 

@@ -132,6 +132,7 @@ def mirrored(system, settings=None, config=None):
 def test_waiting_jobs_follow_a_promotion_and_the_way_back(system):
     east, west = mirrored(system)
     here, there = Jobs(east.address, topic="t"), Jobs(west.address, topic="t")
+    east.dmq("config set --group jobs share.auto.offset.reset=latest")
     here.begin()
     here.send(*"abc")
     here.finish(1)

@@ -116,6 +116,9 @@ def test_a_broker_joins_follows_and_leads(system, kafka, release):
     assert b"the balancer cannot be used" in rest.send("GET", "balance").body
     assert "mirrors cannot be used" in dmq(system, new, f"mirror create m --source {new} --topic t", 1)
     refusal = b"share groups cannot be used" if release == "4.4" else b"Share groups are off"
+    if release == "4.4":
+        dmq(system, new, "config set --group q share.auto.offset.reset=latest")
+        rest.get("metadata/topics/events?consistency=linearizable")
     assert refusal in rest.send("POST", "queues/q/topics/events/receive", {}).body
     rest.get("metadata/topics/events?consistency=linearizable")
 

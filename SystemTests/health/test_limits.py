@@ -78,6 +78,7 @@ def test_health_warns_of_groups_and_queues(system):
         commit(site, f"g{number}")
     expect_warning(site, "9 of 10 groups in a partition of __consumer_offsets (dmq.coordinator.max.entries)")
     site.create("jobs")
+    site.dmq("config set --group jobs share.auto.offset.reset=latest")
     Jobs(site.address).begin()
     expect_warning(site, "1 of 1 share partitions (dmq.share.max.partitions)")
 

@@ -231,7 +231,8 @@ def test_a_letter_has_the_status_and_the_end_of_the_error_output(system, site):
     script = """echo "$job $DMQ_JOB_ATTEMPT" >&2; case $job in
         signal) kill -9 $$;; 65) seq 30000 >&2; printf '\\033[2Jlast' >&2;;
     esac; exit $job"""
-    output = queue.dmq("work", "--until-empty", "--time-limit", "10m", "-j", 5, *queue.script(script))
+    options = ("--until-empty", "--keep-error-output", "--time-limit", "10m", "-j", 5)
+    output = queue.dmq("work", *options, *queue.script(script))
     assert "\n29999\n" in output and "3 1\n" in output
     letters = {letter["value"]: letter for letter in site.json("queue dead-letters jobs")}
     long = letters["65"].pop("errorOutput")
@@ -250,7 +251,7 @@ def test_a_letter_has_the_status_and_the_end_of_the_error_output(system, site):
     site.rest.post("storage/topics/jobs/records/preview", letters["3"])
 
     queue.dmq("redrive", "--only", "jobs-0:0")
-    queue.dmq("work", "--until-empty", "--no-error-output", *queue.script("echo secret >&2; exit 4"))
+    queue.dmq("work", "--until-empty", *queue.script("echo secret >&2; exit 4"))
     (letter,) = site.json("queue dead-letters jobs --only jobs-0:4")
     assert [letter.get(name) for name in (*fields[1:], "headers")] == [4, None, []]
 
@@ -263,7 +264,7 @@ def test_a_letter_names_the_time_limit(system, site):
         queue = ShellQueue(system, site.address, next(names), "--attempts", 2)
         queue.send("a")
         script = queue.script('echo "slow $DMQ_JOB_ATTEMPT" >&2; sleep 1000')
-        queue.dmq("work", "--until-empty", "--time-limit", "1s", *script)
+        queue.dmq("work", "--until-empty", "--keep-error-output", "--time-limit", "1s", *script)
         (letter,) = site.json(f"queue dead-letters {queue.name}")
         assert letter["cause"] == "it was stopped, because it has reached --time-limit"
         assert letter.get("exitStatus") is None and letter.get("errorOutput") in (None, "slow 2\n")
@@ -291,7 +292,7 @@ def test_a_slow_reader_gets_all_error_output(system, site):
     # More than the pipe of the worker takes, and less than both pipes do.
     script = "head -c 100000 /dev/zero >&2; echo last >&2; exit 65"
     with subprocess.Popen(
-        queue.command("work", "-n", 1, "--", "sh", "-c", script), stderr=subprocess.PIPE
+        queue.command("work", "-n", 1, "--keep-error-output", "--", "sh", "-c", script), stderr=subprocess.PIPE
     ) as worker:
         try:
             (letter,) = eventually(lambda: site.json("queue dead-letters jobs"))
@@ -321,7 +322,8 @@ def test_a_letter_loses_its_error_output_before_its_copy(system, site):
     site.dmq(f"topic create dlq.jobs -c {TAKES_LETTERS}=true -c max.message.bytes=1500")
     queue = ShellQueue(system, site.address, "jobs")
     queue.send("a")
-    queue.dmq("work", "--until-empty", *queue.script("head -c 2000 /dev/urandom >&2; exit 65"))
+    script = queue.script("head -c 2000 /dev/urandom >&2; exit 65")
+    queue.dmq("work", "--until-empty", "--keep-error-output", *script)
     site.dmq("topic trim jobs --before-offset 1")
     (letter,) = site.json("queue dead-letters jobs")
     assert (letter["value"], letter["exitStatus"], letter.get("errorOutput")) == ("a", 65, None)

@@ -3,12 +3,14 @@
 import json
 import socket
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import confluent_kafka
 import pytest
 
 from clusters import Cluster
+from commands import dmq
 from harness import SECURED_NODES
 from leaders import WITHOUT_DEMOTIONS
 from queue_commands import SMALL, Queue, values
@@ -39,6 +41,32 @@ def test_commands_take_reset_and_delete_a_queue(queue):
     queue.dmq("group delete workers")
     queue.dmq("group reset-offsets others --share -t jobs --to-offset 4 --execute")
     assert [(group["group"], group["type"]) for group in queue.json("group list")] == [("others", "share")]
+
+
+def test_a_queue_that_nobody_has_created_is_refused(queue):
+    queue.rest.create_topic("jobs")
+    queue.write("a")
+    assert "no queue workers" in str(queue.try_receive(status=404))
+    assert "no queue workers" in queue.dmq("consume jobs --share workers --exit", 1)
+    assert queue.json("group list") == []
+    queue.dmq("queue create workers --topic jobs")
+    assert values(queue.receive()) == "a"
+
+
+def test_a_job_that_is_due_after_the_retention_is_refused(system, queue):
+    def send(days, status):
+        due = str(int((time.time() + days * 86_400) * 1000))
+        job = {"value": "a", "headers": [{"key": "dmq-deliver-at", "value": due}]}
+        answer = queue.rest.post("storage/topics/jobs/partitions/0", job, status)
+        line = f"produce jobs --header dmq-deliver-at={due} -b {queue.address}"
+        return str(answer), dmq(system, line, b"a\n", 0 if status == 201 else 1)
+
+    queue.dmq("queue create jobs -p 1")
+    assert all("would delete it before" in text for text in send(15, 400))
+    send(13, 201)
+    queue.dmq("config set --topic jobs retention.ms=30d")
+    send(15, 201)
+    assert queue.dmq("consume jobs --exit").split() == ["a"] * 4
 
 
 def test_all_tools_show_the_same_records(system, queue):
@@ -170,6 +198,9 @@ def test_any_node_serves_workers_with_their_own_permissions(system):
     admin = Queue(system, cluster.addresses[1], basic("admin"))
     wait_for_brokers(admin)
     admin.rest.create_topic("jobs")
+    login = "-X sasl.mechanism=PLAIN -X sasl.username=admin -X sasl.password=secret"
+    admin.dmq(f"config set --group workers share.auto.offset.reset=latest {login}")
+    admin.rest.get("metadata/brokers?consistency=linearizable")
     assert admin.try_receive()["records"] == []
     # The turns of an idle long poll store nothing; only its beginning does.
     state = "storage/topics/__share_group_state/partitions/0"

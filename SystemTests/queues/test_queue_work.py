@@ -182,10 +182,11 @@ def test_the_children_of_a_failed_command_are_stopped(create):
         queue.open()
 
 
-def test_a_stalled_reader_of_messages_does_not_hold_the_worker(create):
+@pytest.mark.parametrize("options", [[], ["--keep-error-output"]])
+def test_a_stalled_reader_of_messages_does_not_hold_the_worker(create, options):
     queue = create("--attempts", 2)
     queue.send("a")
-    words = queue.command("work", "--time-limit", "200ms", "--", "sh", "-c", "exec yes >&2")
+    words = queue.command("work", *options, "--time-limit", "200ms", "--", "sh", "-c", "exec yes >&2")
     with subprocess.Popen(words, stderr=subprocess.PIPE) as worker:
         try:
             eventually(lambda: queue.count("dead") == 1)

@@ -36,6 +36,9 @@ class Workers:
     def __init__(self, system, count, partitions, is_created=True):
         cluster = Cluster(system, SETTINGS | {"share.coordinator.state.topic.num.partitions": 3})
         cluster.dmq("queue" if is_created else "topic", "create", "jobs", "-p", partitions)
+        if not is_created:
+            cluster.dmq("config", "set", "--group", "jobs", "share.auto.offset.reset=latest")
+            cluster.catch_up()
         self.jobs = Jobs(cluster.addresses[1])
         self.jobs.begin()
         page = (ROOT / "docs/reference/queues.md").read_text()

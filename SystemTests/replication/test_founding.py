@@ -13,6 +13,9 @@ from health_reports import accept_recovery, codes, finding, wait_until_gone
 from runbook_entries import Address, following, settings_file
 from scripts.waiting import wait_for
 
+# A majority of empty voters founds a cluster.
+WITHOUT_ALL_VOTERS = {"dmq.quorum.founding.wait.ms": 200}
+
 
 class Site(Cluster):
     """A cluster with one record, whose list of voters the test edits."""
@@ -272,7 +275,7 @@ def test_the_remedies_for_voters_on_older_snapshots(system, later_volumes, highe
 
 @pytest.mark.seconds(30)
 def test_two_histories_stay_apart_and_the_survivor_is_recovered(system):
-    site = Site(system)
+    site = Site(system, settings=WITHOUT_ALL_VOTERS)
     site.stop(*NODES, kills=True)
     site.empty(2, 3)
     before = site.metadata(1)
@@ -296,7 +299,7 @@ def test_two_histories_stay_apart_and_the_survivor_is_recovered(system):
 
 @pytest.mark.seconds(10)
 def test_a_survivor_counts_the_topics_beyond_its_stored_high_watermark(system):
-    site = Site(system, settings={"dmq.quorum.founding.wait.ms": 200})
+    site = Site(system, settings=WITHOUT_ALL_VOTERS)
     site.stop(*NODES, kills=True)
     site.empty(2, 3)
     (site.data(1) / "__cluster_metadata-0/.dmq_committed").unlink()
@@ -309,7 +312,7 @@ def test_a_survivor_counts_the_topics_beyond_its_stored_high_watermark(system):
 
 @pytest.mark.seconds(20)
 def test_a_cluster_that_was_founded_while_the_first_node_was_down_halts(system):
-    site = Site(system, voters=1)
+    site = Site(system, voters=1, settings=WITHOUT_ALL_VOTERS)
     site.stop(1)
     site.list_voters(3)
     site.start(2, 3)
@@ -362,12 +365,23 @@ def test_an_emptied_voter_waits_for_the_other_voters(system):
     site.check_whole()
 
 
+@pytest.mark.seconds(10)
+def test_emptied_voters_found_no_cluster_without_the_third(system):
+    site = Site(system)
+    site.stop(*NODES, kills=True)
+    site.empty(2, 3)
+    site.start(2, 3, waits=False)
+    site.await_health(2, "a new cluster needs all its voters once, and there is no answer from voter 1")
+    assert not any(site.metadata(node) for node in (2, 3))
+    site.launch(1)
+    site.await_health(1, "volumes of voters 2, 3 ")
+
+
 @pytest.mark.release
-def test_with_a_long_wait_new_nodes_join_a_first_node_that_starts_late(system):
+def test_new_nodes_join_a_first_node_that_starts_late(system):
     site = Site(system, voters=1)
     site.stop(1)
     site.list_voters(3)
-    site.settings["dmq.quorum.founding.wait.ms"] = "7d"
     site.start(2, 3, waits=False)
     wait_for("half a minute", lambda: site.log(2).count("waiting for the controller quorum") > 1)
     site.start(1)
@@ -389,7 +403,7 @@ def test_a_given_cluster_id_is_kept_and_health_names_the_right_one(system):
 
 @pytest.mark.release
 def test_voters_without_directory_ids_cannot_change(system):
-    site = Cluster(system, starts=False)
+    site = Cluster(system, WITHOUT_ALL_VOTERS, starts=False)
     site.start(1, 2)
     site.founders = range(1, 5)
     site.launch(4)
@@ -406,7 +420,7 @@ def test_voters_without_directory_ids_cannot_change(system):
 
 
 def test_a_broker_with_only_bootstrap_servers_restarts_beside_voters_without_directory_ids(system):
-    site = Cluster(system, {"dmq.quorum.founding.wait.ms": 200}, starts=False)
+    site = Cluster(system, WITHOUT_ALL_VOTERS, starts=False)
     site.start(1, 2)
     site.start(4)
     site.stop(4)

@@ -228,6 +228,9 @@ def main():
         create_topics(client, admin.NewTopic(name, 2, replicas))
     check_lag(cluster)
     subprocess.run(
+        [options.program, "group", "reset-offsets", "workers", "--share", "-t", "orders", "--to-latest", "--execute",
+         "-b", cluster.bootstrap], check=True)
+    subprocess.run(
         [options.program, "consume", "orders", "--share", "workers", "--exit", "-b", cluster.bootstrap], check=True)
     check_format(cluster)
     metrics = check_page(cluster, options.rewrite)

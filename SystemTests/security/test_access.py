@@ -104,8 +104,8 @@ def test_dead_letters_need_the_rights_of_the_user_that_sets_them_up(system):
     # Error output may quote the job, so it needs the same right as a copy.
     assert not refusal(copy, "false")
     site.write("c")
-    worker = ["queue", "work", "q", "-n", 1, "-b", site.address, "--", "sh", "-c", "cat >&2; exit 65"]
-    finished = system.run(system.dmq, *worker)
+    worker = ["queue", "work", "q", "-n", 1, "--keep-error-output", "-b", site.address]
+    finished = system.run(system.dmq, *worker, "--", "sh", "-c", "cat >&2; exit 65")
     assert finished.status == 0, finished.output
     letters = eventually(lambda: site.dmq("queue dead-letters q --only t-0:2 --json"))
     assert '"exitStatus"' in letters and "errorOutput" not in letters
@@ -153,6 +153,7 @@ def test_the_pages_of_a_group_omit_topics_that_the_user_may_not_describe(system,
     page = "groups/g" if protocol == "share" else "lag/g"
     with contextlib.ExitStack() as stack:
         if protocol == "share":
+            site.dmq("config set --group g share.auto.offset.reset=latest")
             system.start(
                 "member", system.dmq, "consume", "shown", "hidden", "--share", "g", "-b", site.address
             )

@@ -10,7 +10,7 @@ import pytest
 
 from clusters import NODES, WITHOUT_BALANCER, Cluster
 from harness import SECURED
-from queue_commands import SMALL
+from queue_commands import SMALL, Queue
 from rest_client import Rest, basic, record_type, register
 from scripts.waiting import eventually
 
@@ -26,6 +26,7 @@ def rest(system):
     broker = system.broker(SMALL)
     client = Rest(broker.address)
     client.create_topic("t")
+    Queue(system, broker.address).dmq("config set --group q share.auto.offset.reset=latest")
     yield client
     assert broker.stop() == 0
 

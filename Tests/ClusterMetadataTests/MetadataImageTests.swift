@@ -236,6 +236,22 @@ struct MetadataImageTests {
         #expect(transaction.acceptRecord(record) == [record])
     }
 
+    @Test("a kind of quota exists until its last entity loses it")
+    func kindsOfQuotas() throws {
+        var image = MetadataImage()
+        let key = "producer_byte_rate"
+        let steps: [(user: String, value: Double?, exists: Bool)] = [
+            ("a", nil, false), ("a", 1, true), ("a", 2, true), ("b", 1, true), ("a", nil, true),
+            ("a", nil, true), ("b", nil, false),
+        ]
+        for step in steps {
+            let entity = ClientQuotaEntity(user: step.user, clientID: nil)
+            try image.apply(.clientQuota(entity.record(key, step.value)))
+            #expect(image.clientQuotas.hasQuota(key) == step.exists)
+        }
+        #expect(image.clientQuotas == ClientQuotasImage())
+    }
+
     @Test("quotas are found by filters as KIP-546 has them")
     func quotas() throws {
         var image = MetadataImage()

@@ -12,6 +12,20 @@ func startingValues(
 
 @Suite("values of settings")
 struct SettingValuesTests {
+    @Test("offsets and set-aside records last as long as the default retention, unless they are set")
+    func lifetimes() throws {
+        let day: Int64 = 86_400_000
+        let cases: [(file: String, milliseconds: Int64)] = [
+            ("", 14 * day), ("log.retention.hours=1", 14 * day), ("log.retention.hours=720", 30 * day),
+            ("log.retention.ms=-1", .max), ("offsets.retention.minutes=1\ndmq.set.aside.ms=60000", 60_000),
+        ]
+        for (file, milliseconds) in cases {
+            let values = try startingValues(file)
+            #expect(values.offsetsRetentionMilliseconds == milliseconds)
+            #expect(values.setAsideMilliseconds == milliseconds)
+        }
+    }
+
     @Test("who sets what nothing uses yet is told")
     func idle() throws {
         let (values, warnings) = try SettingValues.starting(

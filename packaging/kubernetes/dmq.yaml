@@ -59,7 +59,7 @@ metadata:
 spec:
   serviceName: dmq
   replicas: 3
-  # The first node waits for a majority: it cannot become ready before the second one starts.
+  # A new cluster needs all its voters: the first node cannot become ready before the others start.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: dmq}

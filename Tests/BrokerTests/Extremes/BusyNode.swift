@@ -230,7 +230,7 @@ final class BusyNode {
     func passTimers() {
         expectsAnswers = false
         readMetrics()
-        for milliseconds: Int64 in [1_000, 20_000, 660_000, 8 * 86_400_000, 20_000] {
+        for milliseconds: Int64 in [1_000, 20_000, 660_000, 15 * 86_400_000, 20_000] {
             Walk.note("after \(milliseconds) ms more")
             test.advance(milliseconds: milliseconds)
             for _ in 0..<3 { settle() }

@@ -30,7 +30,7 @@ import Testing
         let loaded = fixture.largestStep(to: 100, count)
         #expect(loaded < 50)
         fixture.settle()
-        fixture.clock.advance(milliseconds: 8 * 86_400_000)
+        fixture.clock.advance(milliseconds: 15 * 86_400_000)
         let expired = fixture.largestStep(to: 100) { 100 - count() }
         #expect(expired < 50)
     }

@@ -11,7 +11,7 @@ metadata:
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicas }}
-  # The first node waits for a majority: it cannot become ready before the second one starts.
+  # A new cluster needs all its voters: the first node cannot become ready before the others start.
   podManagementPolicy: Parallel
   # Replaces one pod at a time, and the next only when the readiness probe has passed.
   # Without the partition, a broken pod that is deleted during an update would get the old revision again.
