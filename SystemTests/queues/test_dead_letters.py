@@ -291,9 +291,8 @@ def test_a_slow_reader_gets_all_error_output(system, site):
     queue.send("a")
     # More than the pipe of the worker takes, and less than both pipes do.
     script = "head -c 100000 /dev/zero >&2; echo last >&2; exit 65"
-    with subprocess.Popen(
-        queue.command("work", "-n", 1, "--keep-error-output", "--", "sh", "-c", script), stderr=subprocess.PIPE
-    ) as worker:
+    words = queue.command("work", "-n", 1, "--keep-error-output", "--", "sh", "-c", script)
+    with subprocess.Popen(words, stderr=subprocess.PIPE) as worker:
         try:
             (letter,) = eventually(lambda: site.json("queue dead-letters jobs"))
             assert letter["errorOutput"].endswith("last\n")
