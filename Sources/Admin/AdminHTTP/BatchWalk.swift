@@ -19,7 +19,7 @@ struct BatchWalk {
         }
     }
 
-    /// What the records of one batch may take decompressed, in bytes: what an answer has comes on top.
+    /// The decompressed bytes of a batch that may be in memory at once. The answer comes on top.
     private static let decompressedByteCount = 32 << 20
 
     private let frame: BufferSlice

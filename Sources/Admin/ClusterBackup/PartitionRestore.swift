@@ -155,6 +155,7 @@ final class PartitionRestore {
         let sequence = SequenceNumber(Int32(start.rawValue % (Int64(Int32.max) + 1)))
         if attributes.timestampType == .logAppendTime || attributes.hasDeleteHorizon
             || original.recordCount != original.lastOffsetDelta + 1
+            || (try? RecordBatch.validateFraming(bytes.bytes, header: original)) == nil
         {
             let bytes = try rebuilt(bytes, original, sequence)
             return Batch(bytes: bytes, header: try RecordBatchHeader(parsing: bytes.bytes), start: start)

@@ -16,8 +16,8 @@ public enum RecordValidation: String, Sendable, CaseIterable {
     /// Validates the framing of every record in uncompressed batches, at about 11 ns per record. Compressed
     /// batches are not decompressed.
     case uncompressed
-    /// Validates the framing of every record, as Kafka does. Compressed batches must be decompressed for
-    /// this.
+    /// Validates the framing of every record, as Kafka does. Compressed batches are decompressed as a
+    /// stream for this.
     case all
 }
 
@@ -87,7 +87,7 @@ public struct LogConfiguration: Sendable, Equatable {
     /// `dmq.ack.durability`: whether appends are acknowledged after the sync or after the write.
     public var durability = AckDurability.synced
     /// `dmq.record.validation`. A compacted log always validates all records, because each needs a key.
-    public var recordValidation = RecordValidation.uncompressed
+    public var recordValidation = RecordValidation.all
     /// `compression.type`; nil keeps the producer's codec. Batches that already use the codec are unchanged.
     public var compression: StoredCompression?
     /// `flush.messages`: a sync is requested when this many records are unsynced.

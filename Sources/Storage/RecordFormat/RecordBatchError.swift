@@ -46,6 +46,8 @@ public enum ProducerRefusal: Hashable, Sendable {
     case noRecords
     /// Producers number their batches from 0; the leader assigns the offset.
     case baseOffset(Offset)
+    /// Compressed records in a form that Kafka's Java client cannot read, such as linked LZ4 blocks.
+    case unportableFraming(CompressionCodec)
 }
 
 /// What is wrong with a record.
@@ -126,6 +128,11 @@ extension ProducerRefusal: CustomStringConvertible {
         case .transactionalWithoutProducerID: "a transactional batch needs a producer ID"
         case .noRecords: "the batch has no record"
         case .baseOffset(let offset): "producers must leave the base offset at 0, not \(offset)"
+        case .unportableFraming(.lz4):
+            "Kafka's clients cannot read this LZ4 frame: use independent blocks, none of them empty,"
+                + " and no dictionary"
+        case .unportableFraming(.zstd): "Kafka's clients cannot read zstd with a window of more than 128 MiB"
+        case .unportableFraming(let codec): "Kafka's clients cannot read this version of the \(codec) frame"
         }
     }
 }

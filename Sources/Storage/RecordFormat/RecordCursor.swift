@@ -1,7 +1,7 @@
 internal import Base
 
 /// Reads the records of a batch one after the other, without copying: in place, or, for a compressed batch,
-/// in the memory of a `Decompressor`.
+/// in the memory of a `Decompressor`. Copies of a cursor share that memory, so only one may go on reading.
 ///
 ///     var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
 ///     while let record = try cursor.next() { … }
@@ -9,7 +9,11 @@ internal import Base
 /// Trusts nothing: every length is checked. It does not check the CRC and the header's counts
 /// (`RecordBatch.validate`).
 public struct RecordCursor: ~Escapable {
-    private let records: RawSpan
+    /// Batches up to this size are decompressed before their first record is read, larger ones in pieces.
+    private static let windowByteCount = 16 << 20
+
+    /// All records, or the window of `stream`.
+    private var records: RawSpan
     private let baseOffset: Int64
     private let baseTimestamp: Int64
     /// The time of all records where the broker stamped it.
@@ -17,8 +21,8 @@ public struct RecordCursor: ~Escapable {
     private let recordCount: Int
     private var position = 0
     private var nextIndex = 0
-    /// Keeps the decompressed bytes from being overwritten by the next batch.
-    private let decompressed: ScratchBuffer?
+    /// Nil without compression. Holding it keeps the next batch from overwriting the window.
+    private let stream: DecompressionStream?
 
     /// - Parameters:
     ///   - batch: at least the whole batch.
@@ -28,6 +32,20 @@ public struct RecordCursor: ~Escapable {
     @_lifetime(copy batch)
     public init(
         _ batch: RawSpan, header: RecordBatchHeader, decompressor: Decompressor
+    ) throws(RecordBatchError) {
+        try self.init(
+            batch, header: header, decompressor: decompressor, firstByteCount: Self.windowByteCount,
+            totalByteCount: Decompressor.defaultMaximumByteCount)
+    }
+
+    /// - Parameters:
+    ///   - firstByteCount: how much is decompressed at once.
+    ///   - totalByteCount: the bound on the decompressed size of the batch.
+    @inline(__always)
+    @_lifetime(copy batch)
+    init(
+        _ batch: RawSpan, header: RecordBatchHeader, decompressor: Decompressor, firstByteCount: Int,
+        totalByteCount: Int
     ) throws(RecordBatchError) {
         if batch.byteCount < header.byteCount {
             throw .truncated(have: batch.byteCount, need: header.byteCount)
@@ -42,18 +60,19 @@ public struct RecordCursor: ~Escapable {
         // A batch that compaction emptied has no records, and no compressed stream either.
         if codec == .none || (stored.isEmpty && header.recordCount == 0) {
             records = stored
-            decompressed = nil
+            stream = nil
         } else {
-            let output = try decompressor.decompress(stored, codec: codec)
-            decompressed = output
-            records = unsafe _overrideLifetime(output.bytes, copying: stored)
+            let opened = try decompressor.open(stored, codec: codec, totalByteCount: totalByteCount)
+            try opened.fill(to: firstByteCount)
+            stream = opened
+            records = unsafe _overrideLifetime(opened.bytes, copying: stored)
         }
     }
 
     /// The next record, or nil after the last; then it is also known that nothing follows it.
     @_lifetime(&self)
     public mutating func next() throws(RecordBatchError) -> RecordView? {
-        guard let fields = try nextFields() else { return nil }
+        guard let fields = try nextFields(needsContents: true) else { return nil }
         let view = RecordView(
             records, fields, offset: Offset(baseOffset &+ Int64(fields.offsetDelta)),
             timestamp: timestamp(fields))
@@ -63,19 +82,60 @@ public struct RecordCursor: ~Escapable {
     /// The number of records that `next` has returned.
     public var index: Int { nextIndex }
 
+    /// The decompressed bytes of the records that were read.
+    var byteCount: Int { (stream?.discardedByteCount ?? 0) + position }
+
+    /// - Parameter needsContents: if false, a record need not fit into memory, and the positions of its key,
+    ///   value and headers are not valid.
     @inline(__always)
-    mutating func nextFields() throws(RecordBatchError) -> RecordFields? {
+    mutating func nextFields(needsContents: Bool) throws(RecordBatchError) -> RecordFields? {
         if nextIndex == recordCount {
+            if let stream, !stream.hasEnded { try slide(stream, wanting: 1) }
             if position != records.byteCount { throw .bytesAfterRecords(records.byteCount - position) }
             return nil
         }
+        var fields: RecordFields
         do throws(RecordDefect) {
-            let fields = try RecordFields(records, at: position)
-            position = fields.end
-            nextIndex += 1
-            return fields
+            fields = try RecordFields(records, at: position)
         } catch {
-            throw .malformedRecord(index: nextIndex, reason: error)
+            guard case .truncated = error, let stream, !stream.hasEnded else {
+                throw .malformedRecord(index: nextIndex, reason: error)
+            }
+            defer { records = unsafe _overrideLifetime(stream.bytes, copying: records) }
+            // After an error the window has moved, and the position must stay within it.
+            let start = exchange(&position, with: 0)
+            fields =
+                needsContents
+                ? try Self.loadRecord(at: start, of: stream, index: nextIndex)
+                : try SplitRecord.fields(at: start, of: stream, index: nextIndex)
+        }
+        position = fields.end
+        nextIndex += 1
+        return fields
+    }
+
+    @inline(__always)
+    private mutating func slide(_ stream: DecompressionStream, wanting count: Int) throws(RecordBatchError) {
+        defer { records = unsafe _overrideLifetime(stream.bytes, copying: records) }
+        stream.discard(exchange(&position, with: 0))
+        try stream.fill(to: count)
+    }
+
+    /// Moves the window so that it begins with the record at `start`, and has all of it.
+    @inline(never)
+    private static func loadRecord(at start: Int, of stream: DecompressionStream, index: Int)
+        throws(RecordBatchError) -> RecordFields
+    {
+        stream.discard(start)
+        try stream.fill(to: windowByteCount)
+        var lengthEnd = 0
+        if let length = try? VariableLength.int32(stream.bytes, &lengthEnd, stream.byteCount) {
+            try stream.fill(to: lengthEnd + Int(length))
+        }
+        do {
+            return try RecordFields(stream.bytes, at: 0)
+        } catch {
+            throw .malformedRecord(index: index, reason: error)
         }
     }
 

@@ -33,6 +33,8 @@ struct RecordFields {
     var headersStart = 0
     var headerCount: Int32 = 0
 
+    init() {}
+
     /// Parses and validates the record at `start`, headers included. Inlined, so that the compiler can drop
     /// the fields that a caller does not use.
     @inline(__always)

@@ -28,7 +28,8 @@ public struct ValidationTurn {
         self.state = state
         self.isBrief = isBrief
         self.batchStepCount = batchStepCount
-        decompressor = isBrief ? Decompressor(maximumByteCount: Self.briefByteCount) : Decompressor()
+        decompressor = Decompressor(
+            maximumByteCount: isBrief ? Self.briefByteCount : RecordBatch.maximumRecordsByteCount)
     }
 
     /// Whether the work so far is too much for a brief turn.

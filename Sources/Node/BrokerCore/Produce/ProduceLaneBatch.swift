@@ -24,6 +24,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         var appendTime: UInt64 = 0
         var storeTime: UInt64?
         var isRelayed = false
+        /// What is left of the work with codecs that the lane does for this request.
+        var codecBudget = CodecWork.laneBudget
     }
 
     /// The values of one request that the connection's lane uses while the owner works. `retire` replaces
@@ -38,7 +40,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     }
 
     /// The approximate size of the object without its parts.
-    private static let memoryByteCount = 160
+    private static let memoryByteCount = 176
 
     /// The lane of the connection.
     private let home: BrokerLane
@@ -48,6 +50,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     /// The owner's verifier of transactions, looked up once.
     private let verifier: TransactionVerifier
     private let awaitingRoom: AppendsAwaitingRoom
+    private let codecQueue: CodecQueue
     private let refused: RefusedBatches
     /// Nil between requests. Not part of `produce`, because both lanes read it while the owner changes that.
     private var operation: ProduceOperation?
@@ -69,6 +72,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         self.owner = owner
         verifier = owner.service(ProduceService.self).verifier
         awaitingRoom = owner.service(ProduceService.self).awaitingRoom
+        codecQueue = owner.service(ProduceService.self).codecQueue
         refused = owner.service(ProduceService.self).refused
     }
 
@@ -161,6 +165,9 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     }
 
     private func append(_ index: Int) {
+        if codecQueue.holds(parts[index].partition) && !parts[index].hasPassedCodecQueue {
+            return awaitCodecs(index)
+        }
         if !owner.incoming.isEmpty && owner.incoming.holds(.write, of: parts[index].partition) {
             return owner.incoming.hold(.write, of: parts[index].partition, postpone(index))
         }
@@ -175,6 +182,12 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         }
         if owner.handover.awaitsElection(leader) {
             return owner.handover.hold(parts[index].partition, postpone(index))
+        }
+        if let records = parts[index].records, leader.log.mayNeedCodec(records),
+            !parts[index].hasPassedCodecQueue,
+            prepare(index, for: leader.log) != nil
+        {
+            return awaitCodecs(index)
         }
         // The part gives up its reference: the log keeps the buffer for as long as it needs it.
         let records = parts[index].takeRecords()
@@ -231,6 +244,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             records.byteCount, .produced, produce.options.rack, topic: leader.topicNumber)
         var appendOptions = appendOptions
         appendOptions.mayFollowGap = mayFollowGap(index, leader)
+        appendOptions.verdict = parts[index].prepared?.verdict
         if !awaitingRoom.contains(parts[index].partition), try store(records, index, leader, appendOptions) {
             return
         }
@@ -285,7 +299,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         let appended: LeaderReplica.Appended
         do {
             appended = try leader.append(
-                records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
+                parts[index].prepared?.recompressed ?? records, acks: produce.options.acks,
+                options: appendOptions, waiter: self, part: index)
         } catch {
             if case .log(_, .awaitsFileWork) = error, !awaitingRoom.hasEnded {
                 awaitingRoom.watch(leader.log)
@@ -294,6 +309,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             guard case .log(_, .noSpace) = error, mustWait else { throw error }
             return false
         }
+        parts[index].prepared = nil
         parts[index].setAnswer(ProduceAnswer(appended.result, logStartOffset: leader.log.earliestOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
@@ -307,6 +323,32 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             produce.waitingCount += 1
         }
         return true
+    }
+
+    // MARK: Compressed records
+
+    /// Does the part's work with codecs, if the request's budget covers it.
+    /// - Returns: the work, if it needs a worker.
+    @inline(never)
+    private func prepare(_ index: Int, for log: PartitionLog) -> CodecWork? {
+        guard let records = parts[index].records, let work = log.codecWork(for: records) else { return nil }
+        let prepared = work.run(onLaneOf: log, budget: &produce.codecBudget)
+        parts[index].prepared = prepared
+        return prepared == nil ? work : nil
+    }
+
+    @inline(never)
+    private func awaitCodecs(_ index: Int) {
+        let (partition, resume) = (parts[index].partition, postpone(index))
+        let entry = CodecQueue.Entry { [self] in
+            guard !produce.isCancelled, let leader = try? owner.core.leader(of: partition) else { return nil }
+            return prepare(index, for: leader.log)
+        } done: { [self] prepared in
+            if let prepared { parts[index].prepared = prepared }
+            parts[index].hasPassedCodecQueue = true
+            resume()
+        }
+        codecQueue.add(entry, for: partition)
     }
 
     // MARK: Partitions that move to this lane, or to other brokers

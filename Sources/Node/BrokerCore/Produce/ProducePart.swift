@@ -1,4 +1,5 @@
 internal import KafkaProtocol
+internal import LogStorage
 internal import RecordFormat
 internal import Replication
 internal import SystemIO
@@ -35,6 +36,11 @@ struct ProducePart: Sendable {
     private(set) var isAnswered = false
     /// Appended and not acknowledged yet.
     var isWaiting = false
+    /// Whether the part has passed the `CodecQueue`. It must not join it again, because later batches of its
+    /// partition may be there.
+    var hasPassedCodecQueue = false
+    /// The result of the part's `CodecWork`, until it is appended.
+    var prepared: PreparedBatch?
 
     /// Uses the memberwise initializer, because one that assigns the fields copies the whole part at its end.
     static func new(

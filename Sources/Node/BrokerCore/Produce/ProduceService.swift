@@ -13,6 +13,7 @@ package final class ProduceService: LaneService {
     /// For the transactional records that the partitions of this lane receive.
     package let verifier: TransactionVerifier
     let awaitingRoom: AppendsAwaitingRoom
+    let codecQueue: CodecQueue
     let refused: RefusedBatches
     /// The batches that this lane's connections have had refused with UNKNOWN_TOPIC_ID, by topic ID.
     let refusedByID: RefusedBatches
@@ -22,6 +23,7 @@ package final class ProduceService: LaneService {
     package init(_ broker: BrokerLane) {
         batches = RequestMemory.spares(forLanesOf: broker)
         awaitingRoom = AppendsAwaitingRoom(broker.core)
+        codecQueue = CodecQueue(broker)
         refused = RefusedBatches(broker.core.lane)
         refusedByID = RefusedBatches(broker.core.lane)
         isFirst = broker.index == 0
@@ -33,7 +35,7 @@ package final class ProduceService: LaneService {
     }
 
     package func holdsRecords(of partition: TopicPartition) -> Bool {
-        verifier.isPending(partition) || awaitingRoom.contains(partition)
+        verifier.isPending(partition) || awaitingRoom.contains(partition) || codecQueue.holds(partition)
     }
 
     package var findings: [Finding] { isFirst ? [relayed.finding].compactMap(\.self) : [] }
@@ -45,6 +47,7 @@ package final class ProduceService: LaneService {
     package func end() { awaitingRoom.end() }
 
     package func close() {
+        codecQueue.close()
         operations = Spares(byteCount: 0)
         for lane in batches.indices { batches[lane] = Spares(byteCount: 0) }
     }

@@ -11,6 +11,8 @@ struct RecordFaults: Sendable {
 
     /// More are not told.
     private static let maximumCount = 1_000
+    /// The search runs on the lane, so it ends after this many decompressed bytes.
+    private static let searchedByteCount = 2 << 20
 
     /// Nil where no single record is to blame.
     init?(_ error: ReplicaError, in records: BufferSlice?) {
@@ -35,15 +37,15 @@ struct RecordFaults: Sendable {
     private static func indexes(
         in records: BufferSlice?, where isFaulty: (_ hasKey: Bool, Timestamp) -> Bool
     ) -> [Int32]? {
-        guard let records else { return nil }
-        guard let header = try? RecordBatchHeader(parsing: records.bytes),
-            var cursor = try? RecordCursor(records.bytes, header: header, decompressor: Decompressor())
-        else { return nil }
+        guard let records, let header = try? RecordBatchHeader(parsing: records.bytes) else { return nil }
         var found: [Int32] = []
         var index: Int32 = 0
-        while found.count < maximumCount, let record = try? cursor.next() {
-            if isFaulty(record.key != nil, record.timestamp) { found.append(index) }
+        try? RecordBatch.scanRecords(
+            records.bytes, header: header, decompressor: Decompressor(), maximumByteCount: searchedByteCount
+        ) { _, timestamp, hasKey in
+            if isFaulty(hasKey, timestamp) { found.append(index) }
             index += 1
+            return found.count < maximumCount
         }
         return found.isEmpty ? nil : found
     }

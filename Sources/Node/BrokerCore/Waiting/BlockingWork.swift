@@ -43,6 +43,10 @@ package enum BlockingResource: Hashable, Sendable {
     case recordChecks(lane: Int)
     /// The processor, for the checks of one topic that would delay the other `recordChecks`.
     case costlyRecordChecks(thread: Int)
+    /// The processor, for validating compressed batches that would take too long on their lane.
+    case decompression(thread: Int)
+    /// The processor, for giving batches the codec of their topic, which must not delay `decompression`.
+    case recompression(thread: Int)
     /// The processor, for large responses and sums over snapshots.
     case listings
     /// The processor, for large Metadata responses, which all clients may ask for at the same time.

@@ -6,7 +6,7 @@ internal import SystemIO
 struct SegmentWindow: Sendable {
     /// A longer batch counts as damage, so that a wrong length cannot fill the memory. Kafka's default limit
     /// for a whole request is 100 MiB.
-    private static let largestBatchByteCount = Decompressor.defaultMaximumByteCount
+    private static let largestBatchByteCount = RecordBatch.maximumRecordsByteCount
 
     private let file: any File
     private let endPosition: Int64

@@ -25,9 +25,20 @@ struct AppendSummary {
     /// Validates the batches for a leader, and replaces a batch that has to be recompressed.
     @inline(__always)
     init(
-        _ batches: inout BufferSlice, origin: AppendOrigin, now: Timestamp, _ configuration: LogConfiguration,
-        _ context: ScanContext
+        _ batches: inout BufferSlice, origin: AppendOrigin, verdict: RecordsVerdict?, now: Timestamp,
+        _ configuration: LogConfiguration, _ context: ScanContext
     ) throws(LogError) {
+        var verdict = verdict
+        // The topic may have become compacted since the records were validated.
+        if case .valid(_, _, hasKeys: false) = verdict, configuration.cleanupPolicy.contains(.compact) {
+            verdict = nil
+        }
+        if origin == .client, verdict == nil, configuration.mayNeedCodec(batches),
+            let work = CodecWork(batches, configuration)
+        {
+            let prepared = work.run(context.decompressor, context.compressor)
+            (batches, verdict) = (prepared.recompressed ?? batches, prepared.verdict)
+        }
         var start = 0
         while start < batches.byteCount {
             var header = try batches.batchHeader(at: start, index: batchCount)
@@ -41,9 +52,12 @@ struct AppendSummary {
                 } catch {
                     throw .batch(error, index: batchCount)
                 }
-                let times = try checkRecords(header, at: start, of: batches, configuration, context)
-                try checkTimes(times, now: now, configuration, context)
-                header.maxTimestamp = times.latest
+                // An append with more than this batch is refused below.
+                if header.byteCount == batches.byteCount {
+                    let times = try checkRecords(of: batches, header, verdict, configuration, context)
+                    try checkTimes(times, now: now, configuration, context)
+                    header.maxTimestamp = times.latest
+                }
             }
             batchCount += 1
             recordCount += Int64(header.recordCount)
@@ -57,7 +71,6 @@ struct AppendSummary {
             throw .appendTooLarge(
                 byteCount: batches.byteCount, segmentByteCount: configuration.segmentByteCount)
         }
-        if origin == .client { try recompress(&batches, configuration, context) }
     }
 
     /// Validates the batches for a follower.
@@ -102,58 +115,29 @@ struct AppendSummary {
 
     /// Validates the records of a client's batch as `dmq.record.validation` requires; returns their time
     /// range.
-    ///
-    /// Some clients put no largest timestamp, or a wrong one, into the batch header, but retention and
-    /// timestamp lookups need it. So it is taken from the records whenever they are parsed. With CreateTime
-    /// they are always parsed if the header's value is missing or below the base timestamp.
     private func checkRecords(
-        _ header: RecordBatchHeader, at start: Int, of batches: BufferSlice,
+        of batch: BufferSlice, _ header: RecordBatchHeader, _ verdict: RecordsVerdict?,
         _ configuration: LogConfiguration, _ context: ScanContext
     ) throws(LogError) -> RecordTimes {
-        let isCompacted = configuration.cleanupPolicy.contains(.compact)
-        let isTimeless = header.maxTimestamp == .none || header.maxTimestamp < header.baseTimestamp
-        let isWanted =
-            switch configuration.recordValidation {
-            case .none: isCompacted
-            case .uncompressed: isCompacted || header.attributes.codec == CompressionCodec.none
-            case .all: true
-            }
-        guard isWanted || isTimeless && configuration.timestampType == .createTime else {
-            return (earliest: header.baseTimestamp, latest: header.maxTimestamp)
+        if case .tooLarge(let byteCount) = verdict {
+            throw .batchTooLarge(byteCount: byteCount, limit: configuration.maximumBatchByteCount)
         }
-        do {
+        do throws(RecordBatchError) {
+            if header.attributes.codec != CompressionCodec.none {
+                try RecordBatch.validateFraming(batch.bytes, header: header)
+            }
+            if case .invalid(let error) = verdict { throw error }
+            if case .valid(let earliest, let latest, _) = verdict { return (earliest, latest) }
+            guard configuration.parsesRecords(of: header) else {
+                return (earliest: header.baseTimestamp, latest: header.maxTimestamp)
+            }
+            // Compressed batches that are parsed have a verdict.
             let summary = try RecordBatch.validateRecords(
-                batches.bytes.extracting(start..<start + header.byteCount), header: header,
-                decompressor: context.decompressor, requireKeys: isCompacted)
+                batch.bytes, header: header, decompressor: context.decompressor,
+                requireKeys: configuration.cleanupPolicy.contains(.compact))
             return (earliest: summary.minTimestamp, latest: summary.maxTimestamp)
         } catch {
             throw .batch(error, index: 0)
-        }
-    }
-
-    /// Recompresses a client's batch if its codec differs from `compression.type`.
-    private mutating func recompress(
-        _ batches: inout BufferSlice, _ configuration: LogConfiguration, _ context: ScanContext
-    ) throws(LogError) {
-        guard let wanted = configuration.compression, let header, header.attributes.codec != wanted.codec
-        else { return }
-        do throws(RecordBatchError) {
-            let bytes = try RecordBatch.recompressed(
-                batches.bytes, header: header, codec: wanted.codec, level: wanted.level,
-                decompressor: context.decompressor, compressor: context.compressor)
-            // A batch that cannot be recompressed with this codec is stored as it was sent.
-            guard let bytes else { return }
-            batches = BufferSlice(IOBuffer(copying: bytes))
-            self.header = try RecordBatchHeader(parsing: batches.bytes)
-        } catch {
-            throw .batch(error, index: 0)
-        }
-        guard batches.byteCount <= configuration.maximumBatchByteCount else {
-            throw .batchTooLarge(byteCount: batches.byteCount, limit: configuration.maximumBatchByteCount)
-        }
-        guard batches.byteCount <= configuration.segmentByteCount else {
-            throw .appendTooLarge(
-                byteCount: batches.byteCount, segmentByteCount: configuration.segmentByteCount)
         }
     }
 

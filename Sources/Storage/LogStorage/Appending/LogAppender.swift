@@ -21,7 +21,8 @@ struct LogAppender {
         let context = log.lane.scanContext
         let now = log.lane.nowForAppend
         var batches = batches
-        let summary = try AppendSummary(&batches, origin: origin, now: now, log.configuration, context)
+        let summary = try AppendSummary(
+            &batches, origin: origin, verdict: options.verdict, now: now, log.configuration, context)
         if summary.batchCount == 1, let header = summary.header {
             if let duplicate = try checkProducer(header, of: batches, origin, options) {
                 if !mayDeferWrite { try log.writeTail() }

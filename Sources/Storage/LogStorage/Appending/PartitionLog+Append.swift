@@ -25,6 +25,8 @@ public struct AppendOptions: Sendable {
     public let mayDelaySync: Bool
     /// Whether a producer that the log does not know may begin with any sequence number.
     public var mayFollowGap = true
+    /// The result of the `CodecWork` for a client's batch. If nil, the append does that work itself.
+    public var verdict: RecordsVerdict?
 
     @inlinable public init(
         verification: TransactionVerification.Requirement = .none, markerVersion: Int16 = 0,

@@ -110,12 +110,11 @@ extension TimestampOffset {
         if header.attributes.timestampType == .logAppendTime {
             return TimestampOffset(timestamp: header.maxTimestamp, offset: max(header.baseOffset, start))
         }
-        var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
-        while let record = try cursor.next() {
-            if record.timestamp >= timestamp, record.offset >= start {
-                return TimestampOffset(timestamp: record.timestamp, offset: record.offset)
-            }
+        var found: TimestampOffset?
+        try RecordBatch.scanRecords(batch, header: header, decompressor: decompressor) { offset, time, _ in
+            if time >= timestamp, offset >= start { found = TimestampOffset(timestamp: time, offset: offset) }
+            return found == nil
         }
-        return nil
+        return found
     }
 }

@@ -90,12 +90,14 @@ struct UnreadSearch {
     ) throws(LogError) {
         let batch = try reader.loadBatch(header, at: position)
         do throws(RecordBatchError) {
-            var cursor = try RecordCursor(
-                batch.bytes, header: header, decompressor: reader.context.decompressor)
-            while let record = try cursor.next() {
-                if record.offset < start { continue }
+            try RecordBatch.scanRecords(
+                batch.bytes, header: header, decompressor: reader.context.decompressor
+            ) {
+                offset, timestamp, _ in
+                if offset < start { return true }
                 count += 1
-                if first == nil { first = .init(offset: record.offset, timestamp: record.timestamp) }
+                if first == nil { first = .init(offset: offset, timestamp: timestamp) }
+                return true
             }
         } catch {
             throw .corrupt(path: reader.segment.filePath, position: position, reason: "\(error)")

@@ -29,6 +29,14 @@ enum EncoderFailure: Error {
     case tooLarge, outOfMemory, refused, notBuilt
 }
 
+/// The place of an encoder's input in a stream that is compressed in one or several pieces.
+struct StreamPiece {
+    let isFirst: Bool
+    let isLast: Bool
+    /// The size of all pieces together.
+    let totalByteCount: Int
+}
+
 extension CompressionCodec {
     /// Whether this build includes the codec. Each codec is a package trait.
     public var isAvailable: Bool {
@@ -97,6 +105,15 @@ public final class Compressor {
     public func compress(
         _ bytes: RawSpan, codec: CompressionCodec, level: Int? = nil, into writer: inout ByteWriter
     ) throws(CompressionError) {
+        let whole = StreamPiece(isFirst: true, isLast: true, totalByteCount: bytes.byteCount)
+        try compress(bytes, whole, codec: codec, level: level, into: &writer)
+    }
+
+    /// Appends what the codec has ready after one more piece. All pieces have the same codec and level.
+    func compress(
+        _ bytes: RawSpan, _ piece: StreamPiece, codec: CompressionCodec, level: Int?,
+        into writer: inout ByteWriter
+    ) throws(CompressionError) {
         if codec == .none { return writer.write(bytes) }
         if let level, codec.levels?.contains(level) != true {
             throw .unknownLevel(codec: codec, level: level, allowed: codec.levels)
@@ -105,7 +122,8 @@ public final class Compressor {
         scratch.reset(maximumByteCount: Int(Int32.max) * 2)
         let chosen = Int32(level ?? codec.defaultLevel ?? 0)
         do throws(EncoderFailure) {
-            try bytes.withUnsafeBytes { (input) throws(EncoderFailure) in try run(codec, chosen, input) }
+            try bytes.withUnsafeBytes { (input) throws(EncoderFailure) in try run(codec, chosen, input, piece)
+            }
         } catch {
             switch error {
             case .tooLarge: throw .tooLarge(byteCount: bytes.byteCount)
@@ -119,7 +137,7 @@ public final class Compressor {
     }
 
     private func run(
-        _ codec: CompressionCodec, _ level: Int32, _ input: UnsafeRawBufferPointer
+        _ codec: CompressionCodec, _ level: Int32, _ input: UnsafeRawBufferPointer, _ piece: StreamPiece
     ) throws(EncoderFailure) {
         switch codec {
         case .none: break
@@ -127,22 +145,22 @@ public final class Compressor {
         case .gzip:
             if gzip?.isFor(level: level) != true { gzip = GzipEncoder(level: level) }
             guard let gzip else { throw .outOfMemory }
-            try gzip.encode(input, into: scratch)
+            try gzip.encode(input, piece, into: scratch)
         #endif
         #if Snappy
-        case .snappy: try SnappyFraming.encode(input, into: scratch)
+        case .snappy: try SnappyFraming.encode(input, piece, into: scratch)
         #endif
         #if LZ4
         case .lz4:
             if lz4 == nil { lz4 = LZ4Encoder() }
             guard let lz4 else { throw .outOfMemory }
-            try lz4.encode(input, level: level, into: scratch)
+            try lz4.encode(input, piece, level: level, into: scratch)
         #endif
         #if Zstd
         case .zstd:
             if zstd == nil { zstd = ZstdEncoder() }
             guard let zstd else { throw .outOfMemory }
-            try zstd.encode(input, level: level, into: scratch)
+            try zstd.encode(input, piece, level: level, into: scratch)
         #endif
         #if !(Gzip && Snappy && LZ4 && Zstd)
         default: throw .notBuilt

@@ -25,33 +25,38 @@ final class GzipDecoder {
         stream.deallocate()
     }
 
-    func decode(_ input: UnsafeRawBufferPointer, into output: ScratchBuffer) throws(DecoderFailure) {
+    /// Begins a stream. `input` must stay valid until its last `decode`.
+    func begin(_ input: UnsafeRawBufferPointer) throws(DecoderFailure) {
         if input.count > UInt32.max { throw .tooLarge }
         inflateReset(stream)
         stream.pointee.next_in = UnsafeMutablePointer(
             mutating: input.baseAddress?.assumingMemoryBound(to: UInt8.self))
         stream.pointee.avail_in = UInt32(input.count)
-        while true {
-            let room = output.room()
-            let offered = UInt32(min(room.count, Int(UInt32.max)))
-            stream.pointee.next_out = room.baseAddress?.assumingMemoryBound(to: UInt8.self)
-            stream.pointee.avail_out = offered
-            let status = inflate(stream, Z_NO_FLUSH)
-            if !output.collected(Int(offered - stream.pointee.avail_out)) { throw .tooLarge }
-            switch status {
-            case Z_OK, Z_BUF_ERROR:
-                if stream.pointee.avail_in == 0 && stream.pointee.avail_out > 0 { throw .defect(.truncated) }
-            case Z_STREAM_END:
-                if stream.pointee.avail_in == 0 { return }
-                inflateReset(stream)
-            case Z_MEM_ERROR: throw .defect(.outOfMemory)
-            default: throw .defect(.corrupt)
-            }
+    }
+
+    /// Decodes as much as `output` has room for. Returns whether the stream has ended.
+    func decode(into output: ScratchBuffer) throws(DecoderFailure) -> Bool {
+        let room = output.room()
+        let offered = UInt32(min(room.count, Int(UInt32.max)))
+        stream.pointee.next_out = room.baseAddress?.assumingMemoryBound(to: UInt8.self)
+        stream.pointee.avail_out = offered
+        // With Z_FINISH, zlib does not copy the last output into its window.
+        let status = inflate(stream, Z_FINISH)
+        if !output.collected(Int(offered - stream.pointee.avail_out)) { throw .tooLarge }
+        switch status {
+        case Z_OK, Z_BUF_ERROR:
+            if stream.pointee.avail_in == 0 && stream.pointee.avail_out > 0 { throw .defect(.truncated) }
+        case Z_STREAM_END:
+            if stream.pointee.avail_in == 0 { return true }
+            inflateReset(stream)
+        case Z_MEM_ERROR: throw .defect(.outOfMemory)
+        default: throw .defect(.corrupt)
         }
+        return false
     }
 }
 
-/// Writes gzip with a plain header, in one piece.
+/// Writes gzip with a plain header.
 final class GzipEncoder {
     private static let gzipWindowBits: Int32 = 15 + 16
     private static let memoryLevel: Int32 = 8 // zlib's default
@@ -81,20 +86,26 @@ final class GzipEncoder {
     /// Whether this encoder compresses at `level`.
     func isFor(level: Int32) -> Bool { self.level == level }
 
-    func encode(_ input: UnsafeRawBufferPointer, into output: ScratchBuffer) throws(EncoderFailure) {
-        deflateReset(stream)
+    func encode(_ input: UnsafeRawBufferPointer, _ piece: StreamPiece, into output: ScratchBuffer)
+        throws(EncoderFailure)
+    {
+        if piece.isFirst { deflateReset(stream) }
         let bound = Int(deflateBound(stream, UInt(input.count)))
         guard input.count <= UInt32.max, bound <= UInt32.max else { throw .tooLarge }
         output.reserve(bound)
-        let room = output.room()
         stream.pointee.next_in = UnsafeMutablePointer(
             mutating: input.baseAddress?.assumingMemoryBound(to: UInt8.self))
         stream.pointee.avail_in = UInt32(input.count)
-        stream.pointee.next_out = room.baseAddress?.assumingMemoryBound(to: UInt8.self)
-        let offered = UInt32(min(room.count, Int(UInt32.max)))
-        stream.pointee.avail_out = offered
-        if deflate(stream, Z_FINISH) != Z_STREAM_END { throw .refused }
-        _ = output.collected(Int(offered - stream.pointee.avail_out))
+        while piece.isLast || stream.pointee.avail_in > 0 {
+            let room = output.room()
+            stream.pointee.next_out = room.baseAddress?.assumingMemoryBound(to: UInt8.self)
+            let offered = UInt32(min(room.count, Int(UInt32.max)))
+            stream.pointee.avail_out = offered
+            let status = deflate(stream, piece.isLast ? Z_FINISH : Z_NO_FLUSH)
+            if !output.collected(Int(offered - stream.pointee.avail_out)) { throw .tooLarge }
+            if status == Z_STREAM_END { return }
+            if status != Z_OK { throw .refused }
+        }
     }
 }
 #endif

@@ -4,7 +4,17 @@ internal import CLZ4
 /// Reads one LZ4 frame: linked or independent blocks of any size, with or without content size and checksums,
 /// which the library verifies. Bytes after the frame are refused: Kafka would not see them.
 final class LZ4Decoder {
+    /// The block size of Kafka's clients. With less room the library decodes into a buffer of its own.
+    private static let blockByteCount = 64 * 1024
+
     private let context: OpaquePointer
+    private var input = UnsafeRawBufferPointer(start: nil, count: 0)
+    private var position = 0
+    /// The input that the library asks for: the next block and the length of the one after it.
+    private var wantedByteCount = 0
+    /// False after a frame that was not read to its end. Before version 1.10, the library's reset keeps the
+    /// rest of that frame's content size, and then refuses valid frames.
+    private(set) var isReusable = true
 
     /// Nil when there is not enough memory.
     init?() {
@@ -16,30 +26,41 @@ final class LZ4Decoder {
 
     deinit { LZ4F_freeDecompressionContext(context) }
 
-    func decode(_ input: UnsafeRawBufferPointer, into output: ScratchBuffer) throws(DecoderFailure) {
+    /// Begins a frame. `input` must stay valid until its last `decode`.
+    func begin(_ input: UnsafeRawBufferPointer) throws(DecoderFailure) {
         guard let start = input.baseAddress, !input.isEmpty else { throw .defect(.truncated) }
-        LZ4F_resetDecompressionContext(context)
-        var position = try readFrameHeader(input, start, output)
-        while true {
-            let room = output.room()
-            var written = room.count
-            var consumed = input.count - position
-            let hint = LZ4F_decompress(context, room.baseAddress, &written, start + position, &consumed, nil)
-            if LZ4F_isError(hint) != 0 { throw .defect(.corrupt) }
-            position += consumed
-            if !output.collected(written) { throw .tooLarge }
-            if hint == 0 {
-                if position < input.count { throw .defect(.trailingBytes) }
-                return
-            }
-            if position == input.count && written < room.count { throw .defect(.truncated) }
-            if consumed == 0 && written == 0 { throw .defect(.corrupt) }
-        }
+        isReusable = false
+        self.input = input
+        position = try readFrameHeader(input, start)
+        wantedByteCount = MemoryLayout<UInt32>.size
     }
 
-    /// Compares the content size, where the frame states one, with the bound. Returns where the blocks begin.
+    /// Decodes at most one block, so that the library can write to `output` directly. Returns whether the
+    /// frame has ended.
+    func decode(into output: ScratchBuffer) throws(DecoderFailure) -> Bool {
+        output.reserve(Self.blockByteCount)
+        let room = output.room()
+        var written = room.count
+        var consumed = min(wantedByteCount, input.count - position)
+        let hint = LZ4F_decompress(
+            context, room.baseAddress, &written, input.baseAddress?.advanced(by: position), &consumed, nil)
+        if LZ4F_isError(hint) != 0 { throw .defect(.corrupt) }
+        position += consumed
+        wantedByteCount = hint
+        if !output.collected(written) { throw .tooLarge }
+        if hint == 0 {
+            if position < input.count { throw .defect(.trailingBytes) }
+            isReusable = true
+            return true
+        }
+        if position == input.count && written < room.count { throw .defect(.truncated) }
+        if consumed == 0 && written == 0 { throw .defect(.corrupt) }
+        return false
+    }
+
+    /// Returns where the blocks begin.
     private func readFrameHeader(
-        _ input: UnsafeRawBufferPointer, _ start: UnsafeRawPointer, _ output: ScratchBuffer
+        _ input: UnsafeRawBufferPointer, _ start: UnsafeRawPointer
     ) throws(DecoderFailure) -> Int {
         let headerSize = LZ4F_headerSize(start, input.count)
         if LZ4F_isError(headerSize) != 0 {
@@ -49,7 +70,6 @@ final class LZ4Decoder {
         var frame = LZ4F_frameInfo_t()
         var consumed = input.count
         if LZ4F_isError(LZ4F_getFrameInfo(context, &frame, start, &consumed)) != 0 { throw .defect(.corrupt) }
-        if frame.contentSize > UInt64(Int.max) || !output.allows(Int(frame.contentSize)) { throw .tooLarge }
         return consumed
     }
 }
@@ -74,7 +94,9 @@ final class LZ4Encoder {
     private static let fastLevel: Int32 = 0
 
     /// - Parameter level: 1 to 17, as Kafka counts them; but for 9 the library's own, thorough from 3 on.
-    func encode(_ input: UnsafeRawBufferPointer, level: Int32, into output: ScratchBuffer)
+    func encode(
+        _ input: UnsafeRawBufferPointer, _ piece: StreamPiece, level: Int32, into output: ScratchBuffer
+    )
         throws(EncoderFailure)
     {
         var preferences = LZ4F_preferences_t()
@@ -86,7 +108,7 @@ final class LZ4Encoder {
         let room = output.room()
         guard let destination = room.baseAddress else { throw .outOfMemory }
         var written = 0
-        for step in 0..<3 {
+        for step in (piece.isFirst ? 0 : 1)..<(piece.isLast ? 3 : 2) {
             let rest = room.count - written
             let count =
                 switch step {

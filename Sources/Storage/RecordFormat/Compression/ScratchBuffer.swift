@@ -2,8 +2,7 @@ internal import Base
 
 /// A reusable buffer for output of unknown size. It grows as bytes arrive, up to a limit.
 ///
-/// Not thread-safe. `Decompressor` takes a fresh buffer while a cursor still references the previous one, so
-/// that no cursor reads overwritten bytes.
+/// Not thread-safe.
 final class ScratchBuffer {
     /// The first growth. Most batches fit (a producer's default batch is 16 KiB), so that one allocation
     /// serves.
@@ -21,6 +20,13 @@ final class ScratchBuffer {
     /// Forgets the collected bytes, keeps the memory, and sets the bound for what comes.
     func reset(maximumByteCount: Int) {
         byteCount = 0
+        self.maximumByteCount = maximumByteCount
+    }
+
+    /// Forgets the first `count` collected bytes, moves the others to the front, and sets a new bound.
+    func discard(first count: Int, maximumByteCount: Int) {
+        byteCount -= count
+        if let base, count > 0 { base.copyMemory(from: base + count, byteCount: byteCount) }
         self.maximumByteCount = maximumByteCount
     }
 
@@ -43,7 +49,7 @@ final class ScratchBuffer {
     /// Whether `count` more bytes would still be within the bound.
     func allows(_ count: Int) -> Bool { count <= maximumByteCount - byteCount }
 
-    /// Makes `room()` at least `count` bytes, which must be allowed.
+    /// Makes `room()` at least `count` bytes, as far as the bound allows.
     func reserve(_ count: Int) {
         if capacity - byteCount < count { _ = grow(to: byteCount + count) }
     }

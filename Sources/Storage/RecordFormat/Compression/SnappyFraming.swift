@@ -24,23 +24,24 @@ enum SnappyFraming {
 
     // MARK: - Reading
 
-    static func decode(_ input: UnsafeRawBufferPointer, into output: ScratchBuffer) throws(DecoderFailure) {
-        if !hasHeader(input, at: 0) { return try decodeBlock(input, into: output) }
-        var position = headerByteCount
-        while position < input.count {
-            if hasHeader(input, at: position) {
-                position += headerByteCount
-                continue
-            }
-            if input.count - position < 4 { throw .defect(.truncated) }
-            let length = Int(Int32(bigEndian: input.loadUnaligned(fromByteOffset: position, as: Int32.self)))
-            position += 4
-            if length < 0 { throw .defect(.corrupt) }
-            if input.count - position < length { throw .defect(.truncated) }
-            try decodeBlock(
-                UnsafeRawBufferPointer(rebasing: input[position..<(position + length)]), into: output)
-            position += length
+    /// Decodes the block at `position`, which is 0 at first. Returns whether the stream has ended.
+    static func decode(
+        _ input: UnsafeRawBufferPointer, at position: inout Int, into output: ScratchBuffer
+    ) throws(DecoderFailure) -> Bool {
+        if position == 0 && !hasHeader(input, at: 0) {
+            try decodeBlock(input, into: output)
+            return true
         }
+        while hasHeader(input, at: position) { position += headerByteCount }
+        if position == input.count { return true }
+        if input.count - position < 4 { throw .defect(.truncated) }
+        let length = Int(Int32(bigEndian: input.loadUnaligned(fromByteOffset: position, as: Int32.self)))
+        position += 4
+        if length < 0 { throw .defect(.corrupt) }
+        if input.count - position < length { throw .defect(.truncated) }
+        try decodeBlock(UnsafeRawBufferPointer(rebasing: input[position..<(position + length)]), into: output)
+        position += length
+        return position == input.count
     }
 
     private static func hasHeader(_ input: UnsafeRawBufferPointer, at position: Int) -> Bool {
@@ -69,15 +70,20 @@ enum SnappyFraming {
 
     // MARK: - Writing
 
-    static func encode(_ input: UnsafeRawBufferPointer, into output: ScratchBuffer) throws(EncoderFailure) {
+    static func encode(_ input: UnsafeRawBufferPointer, _ piece: StreamPiece, into output: ScratchBuffer)
+        throws(EncoderFailure)
+    {
         let blocks = (input.count + blockByteCount - 1) / blockByteCount
         let bound = headerByteCount + blocks * (4 + snappy_max_compressed_length(blockByteCount))
         output.reserve(bound)
         let room = output.room()
-        room.copyBytes(from: magic)
-        room.storeBytes(of: UInt32(1).bigEndian, toByteOffset: 8, as: UInt32.self)
-        room.storeBytes(of: UInt32(1).bigEndian, toByteOffset: 12, as: UInt32.self)
-        var written = headerByteCount
+        var written = 0
+        if piece.isFirst {
+            room.copyBytes(from: magic)
+            room.storeBytes(of: UInt32(1).bigEndian, toByteOffset: 8, as: UInt32.self)
+            room.storeBytes(of: UInt32(1).bigEndian, toByteOffset: 12, as: UInt32.self)
+            written = headerByteCount
+        }
         var position = 0
         while position < input.count {
             let end = min(position + blockByteCount, input.count)

@@ -6,10 +6,11 @@ final class ZstdDecoder {
     /// The largest window that a frame may ask for, as a power of two: 128 MiB, the library's and Kafka's
     /// default. It bounds what the library allocates; pages that are not used are not touched.
     private static let maximumWindowLog: Int32 = 27
-    /// A frame that states its content size may have that much made ready at once in relation to its own
-    /// size; more has to arrive first.
-    private static let trustedRatio = 64
+    /// A frame that states a content size up to this gets room for all of it, by which the library can
+    /// decompress in one pass and without a window of its own.
+    private static let singlePassByteCount: UInt64 = 2 << 20
     private let context: OpaquePointer
+    private var source = ZSTD_inBuffer()
 
     /// Nil when there is not enough memory.
     init?() {
@@ -20,30 +21,28 @@ final class ZstdDecoder {
 
     deinit { ZSTD_freeDCtx(context) }
 
-    func decode(_ input: UnsafeRawBufferPointer, into output: ScratchBuffer) throws(DecoderFailure) {
+    /// The memory that the library has allocated, mostly for its window.
+    var memoryByteCount: Int { ZSTD_sizeof_DCtx(context) }
+
+    /// Begins a stream. `input` must stay valid until its last `decode`.
+    func begin(_ input: UnsafeRawBufferPointer, for output: ScratchBuffer) {
         ZSTD_DCtx_reset(context, ZSTD_reset_session_only)
-        try prepare(input, output)
-        var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
-        while true {
-            let room = output.room()
-            var destination = ZSTD_outBuffer(dst: room.baseAddress, size: room.count, pos: 0)
-            let hint = ZSTD_decompressStream(context, &destination, &source)
-            if !output.collected(destination.pos) { throw .tooLarge }
-            if ZSTD_isError(hint) != 0 { throw .defect(Self.defect(hint)) }
-            if hint == 0 && source.pos == source.size { return }
-            if source.pos == source.size && destination.pos < destination.size { throw .defect(.truncated) }
-        }
+        source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
+        // The two highest values mean that the size is not stated, or not readable.
+        let stated = ZSTD_getFrameContentSize(input.baseAddress, input.count)
+        if stated <= Self.singlePassByteCount, output.allows(Int(stated)) { output.reserve(Int(stated)) }
     }
 
-    /// Compares the content size, where the frame states one, with the bound, and makes room for it, by which
-    /// the library can decompress in one pass and without a window of its own.
-    private func prepare(_ input: UnsafeRawBufferPointer, _ output: ScratchBuffer) throws(DecoderFailure) {
-        let stated = ZSTD_getFrameContentSize(input.baseAddress, input.count)
-        // The two highest values mean that the size is not stated, or not readable.
-        if stated >= UInt64.max - 1 { return }
-        if stated > UInt64(Int.max) || !output.allows(Int(stated)) { throw .tooLarge }
-        let trusted = min(Int(stated), input.count * Self.trustedRatio)
-        output.reserve(trusted)
+    /// Decodes as much as `output` has room for. Returns whether the stream has ended.
+    func decode(into output: ScratchBuffer) throws(DecoderFailure) -> Bool {
+        let room = output.room()
+        var destination = ZSTD_outBuffer(dst: room.baseAddress, size: room.count, pos: 0)
+        let hint = ZSTD_decompressStream(context, &destination, &source)
+        if !output.collected(destination.pos) { throw .tooLarge }
+        if ZSTD_isError(hint) != 0 { throw .defect(Self.defect(hint)) }
+        if source.pos < source.size { return false }
+        if hint != 0 && destination.pos < destination.size { throw .defect(.truncated) }
+        return hint == 0
     }
 
     private static func defect(_ code: Int) -> DecompressionDefect {
@@ -68,18 +67,40 @@ final class ZstdEncoder {
     deinit { ZSTD_freeCCtx(context) }
 
     /// - Parameter level: the library's, -131072 (fastest) to 22.
-    func encode(_ input: UnsafeRawBufferPointer, level: Int32, into output: ScratchBuffer)
+    func encode(
+        _ input: UnsafeRawBufferPointer, _ piece: StreamPiece, level: Int32, into output: ScratchBuffer
+    )
         throws(EncoderFailure)
     {
-        ZSTD_CCtx_reset(context, ZSTD_reset_session_only)
-        ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, level)
-        output.reserve(ZSTD_compressBound(input.count))
-        let room = output.room()
-        let written = ZSTD_compress2(context, room.baseAddress, room.count, input.baseAddress, input.count)
-        if ZSTD_isError(written) != 0 {
-            throw ZSTD_getErrorCode(written) == ZSTD_error_memory_allocation ? .outOfMemory : .refused
+        if piece.isFirst {
+            ZSTD_CCtx_reset(context, ZSTD_reset_session_only)
+            ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, level)
+            ZSTD_CCtx_setPledgedSrcSize(context, UInt64(piece.totalByteCount))
         }
-        _ = output.collected(written)
+        output.reserve(ZSTD_compressBound(input.count))
+        if piece.isFirst && piece.isLast {
+            // Unlike a stream, this call needs no buffers in the library.
+            let room = output.room()
+            let written = ZSTD_compress2(
+                context, room.baseAddress, room.count, input.baseAddress, input.count)
+            _ = output.collected(try Self.checked(written))
+            return
+        }
+        var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
+        while piece.isLast || source.pos < source.size {
+            let room = output.room()
+            var destination = ZSTD_outBuffer(dst: room.baseAddress, size: room.count, pos: 0)
+            let unwritten = try Self.checked(
+                ZSTD_compressStream2(
+                    context, &destination, &source, piece.isLast ? ZSTD_e_end : ZSTD_e_continue))
+            if !output.collected(destination.pos) { throw .tooLarge }
+            if piece.isLast && unwritten == 0 { return }
+        }
+    }
+
+    private static func checked(_ result: Int) throws(EncoderFailure) -> Int {
+        if ZSTD_isError(result) == 0 { return result }
+        throw ZSTD_getErrorCode(result) == ZSTD_error_memory_allocation ? .outOfMemory : .refused
     }
 }
 #endif

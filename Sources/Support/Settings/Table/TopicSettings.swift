@@ -156,10 +156,10 @@ public enum TopicSettings {
         meaning:
             "a CreateTime timestamp more than this many milliseconds ahead of the broker's clock is rejected")
     public static let recordValidation = TopicSetting<RecordValidationChoice>(
-        "dmq.record.validation", default: .uncompressed, broker: [SettingSynonym("dmq.record.validation")],
+        "dmq.record.validation", default: .all, broker: [SettingSynonym("dmq.record.validation")],
         meaning: "the batches in which each record's framing is checked, in addition to checksum"
-            + " and header: `none`, `uncompressed` ones, or `all`, as in Kafka; compacted topics"
-            + " always check all")
+            + " and header: `all`, as in Kafka, `uncompressed` ones, or `none`; compacted topics"
+            + " and recompressed batches are always checked")
 
     // MARK: Durability and replication
 
