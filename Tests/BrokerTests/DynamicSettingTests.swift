@@ -48,7 +48,7 @@ struct DynamicSettingTests {
         "message.timestamp.type": Values("LogAppendTime", "LogAppendTime"),
         "message.timestamp.before.max.ms": Values("1000", "2000"),
         "message.timestamp.after.max.ms": Values("1000", "2000"),
-        "dmq.record.validation": Values("all", "none"),
+        "dmq.record.validation": Values("uncompressed", "none"),
         "dmq.ack.durability": Values("page-cache", "page-cache"),
         "flush.messages": Values("10", "20"), "flush.ms": Values("1000", "2000"),
         "min.insync.replicas": Values("2", "3"),

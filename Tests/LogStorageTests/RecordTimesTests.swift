@@ -31,12 +31,11 @@ struct RecordTimesTests {
         return settings
     }
 
-    /// A header is believed only where the batch is compressed and the time can be right.
     @Test(
         "is that of its records",
         arguments: [
             (CompressionCodec.none, -1, 2000), (.none, 5, 2000), (.none, 9000, 2000), (.zstd, -1, 2000),
-            (.zstd, 5, 2000), (.zstd, 9000, 9000), (.gzip, -1, 2000),
+            (.zstd, 5, 2000), (.zstd, 9000, 2000), (.gzip, -1, 2000),
         ] as [(CompressionCodec, Int64, Int64)])
     func largest(codec: CompressionCodec, stated: Int64, expected: Int64) throws {
         let fixture = try LogFixture(configuration: settings())

@@ -58,33 +58,14 @@ extension RecordBatch {
         var cursor = try RecordCursor(
             batch, header: header, decompressor: decompressor, firstByteCount: 1,
             totalByteCount: min(maximumByteCount, decompressor.maximumByteCount))
-        var minTimestamp = Int64.max
-        var maxTimestamp = Int64.min
-        var deltaOfMaxTimestamp: Int32 = 0
-        var expectedDelta: Int32 = 0
-        while let fields = try cursor.nextFields(needsContents: false) {
-            let delta = fields.offsetDelta
-            let isDue = requireConsecutiveOffsets ? delta == expectedDelta : delta >= expectedDelta
-            if !isDue || delta > header.lastOffsetDelta {
-                throw .malformedRecord(
-                    index: cursor.index - 1, reason: .offsetDelta(found: delta, expected: expectedDelta))
-            }
-            if requireKeys && fields.keyByteCount < 0 {
-                throw .malformedRecord(index: cursor.index - 1, reason: .missingKey)
-            }
-            let timestamp = cursor.timestamp(fields).rawValue
-            if timestamp >= 0 && timestamp < minTimestamp { minTimestamp = timestamp }
-            if timestamp > maxTimestamp {
-                maxTimestamp = timestamp
-                deltaOfMaxTimestamp = delta
-            }
-            expectedDelta = delta &+ 1
+        var tally = RecordsTally(
+            header, requireKeys: requireKeys, requireConsecutiveOffsets: requireConsecutiveOffsets)
+        while true {
+            cursor.pass(into: &tally)
+            // The end of the batch, a record that goes beyond the window, or a faulty one.
+            guard let fields = try cursor.nextFields(needsContents: false) else { break }
+            if let defect = tally.add(fields) { throw .malformedRecord(index: tally.count, reason: defect) }
         }
-        let isEmpty = header.recordCount == 0
-        return RecordsSummary(
-            minTimestamp: minTimestamp == .max ? .none : Timestamp(minTimestamp),
-            maxTimestamp: isEmpty ? .none : Timestamp(maxTimestamp),
-            offsetOfMaxTimestamp: Offset(header.baseOffset.rawValue &+ Int64(deltaOfMaxTimestamp)),
-            byteCount: cursor.byteCount)
+        return tally.summary(of: header, byteCount: cursor.byteCount)
     }
 }

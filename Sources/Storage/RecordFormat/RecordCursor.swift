@@ -85,6 +85,12 @@ public struct RecordCursor: ~Escapable {
     /// The decompressed bytes of the records that were read.
     var byteCount: Int { (stream?.discardedByteCount ?? 0) + position }
 
+    /// Adds the records that are whole in the window to `tally`, and stops before any other.
+    mutating func pass(into tally: inout RecordsTally) {
+        position = tally.add(records, from: position, endIndex: recordCount)
+        nextIndex = tally.count
+    }
+
     /// - Parameter needsContents: if false, a record need not fit into memory, and the positions of its key,
     ///   value and headers are not valid.
     @inline(__always)
