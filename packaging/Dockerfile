@@ -1,7 +1,8 @@
 # An image of dmq, built from the sources:
 #
 #   docker build --file packaging/Dockerfile --tag dmq .
-#   docker run --publish 9092:9092 --volume dmq:/var/lib/dmq --env DMQ_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092 dmq
+#   docker run --publish 127.0.0.1:9092:9092 --volume dmq:/var/lib/dmq \
+#       --env DMQ_ADVERTISED_LISTENERS=PLAINTEXT://127.0.0.1:9092 dmq
 #
 # With `--build-context archive=.build/packages` it takes the archive of tools/package instead of compiling.
 ARG BASE=debian:bookworm-slim

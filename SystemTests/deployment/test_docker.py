@@ -68,7 +68,7 @@ def test_the_image_keeps_its_records_reaps_orphans_and_does_without_io_uring(eng
     command = printed("docker run").replace("docker run", "docker run --detach --name node")
     engine.outside(command)
     engine.wait_until_healthy("node")
-    engine.write_records("localhost:9092", "1..3")
+    engine.write_records("127.0.0.1:9092", "1..3")
     engine.outside("docker exec node sh -c 'sleep 0.1 & exit'; sleep 2")
     assert "Z" not in engine.outside("docker exec node ps -e -o stat=")
     engine.outside("docker kill node; docker rm node")
@@ -81,7 +81,7 @@ def test_the_image_keeps_its_records_reaps_orphans_and_does_without_io_uring(eng
     engine.outside(command.replace("--detach", f"--detach --security-opt seccomp={profile}"))
     engine.wait_until_healthy("node")
     assert "io_uring" not in engine.outside("docker exec node ls -l /proc/1/fd")
-    assert engine.read_records("localhost:9092") == [1, 2, 3]
+    assert engine.read_records("127.0.0.1:9092") == [1, 2, 3]
     assert engine.outside("docker stop node >/dev/null; docker wait node; docker rm node").split()[0] == "0"
 
 

@@ -594,6 +594,7 @@ def test_a_job_applies_the_definitions_of_the_values(system):
     definitions = {"topics": [{"name": "shop-orders", "settings": settings}], "users": [{"name": "ann"}]}
     values = {"replicas": 1, "voters": 1, "scram": {"enabled": True}}
     values["apply"] = {"definitions": definitions, "prune": ["shop-"], "secretName": "passwords"}
+    values["apply"]["acceptLoss"] = True
     release = Release(system, values)
     release.start(0)
     release.wait_until_ready(0)
@@ -604,6 +605,8 @@ def test_a_job_applies_the_definitions_of_the_values(system):
     volumes = {source["name"]: release.volume(source) for source in spec["volumes"]}
     job.mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in container["volumeMounts"]}
     job.environment = {item["name"]: item["value"] for item in container["env"]} | {"PASSWORD_ANN": "x"}
+    *without_consent, consent = container["command"]
+    assert consent == "--yes" and job.run(*without_consent).status != 0
     output = job.run(*container["command"]).output
     assert "max.compaction.lag.ms=9223372036854775807, retention.ms=604800000000" in output
     assert "delete topic shop-old" in output and "3 changes made" in output

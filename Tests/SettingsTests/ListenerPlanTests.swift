@@ -6,14 +6,15 @@ import Testing
 struct ListenerPlanTests {
     private func plan(_ file: String) throws -> ListenerPlan { try ListenerPlan(startingValues(file)) }
 
-    @Test("without settings a node listens for clients on port 9092 and is a quorum of its own")
+    @Test("without settings a node listens for this machine on port 9092 and is a quorum of its own")
     func defaults() throws {
         let plan = try ListenerPlan(SettingValues())
+        let local = HostAndPort(host: "127.0.0.1", port: 9092)
         #expect(
             plan.listeners == [
                 Listener(
-                    name: "PLAINTEXT", securityProtocol: .plaintext, bind: HostAndPort(host: "", port: 9092),
-                    advertised: HostAndPort(host: "", port: 9092), isController: false)
+                    name: "PLAINTEXT", securityProtocol: .plaintext, bind: local, advertised: local,
+                    isController: false)
             ])
         #expect(plan.interBroker == "PLAINTEXT" && plan.voters == nil)
         #expect(plan.roles == [.broker, .controller])

@@ -43,7 +43,6 @@ package enum ProfileStore {
         let files = PosixFileSystem()
         if try files.attributes(of: directory) == nil {
             try files.createDirectory(directory)
-            try files.makePrivate(directory)
             // The directory above may be new as well.
             for parent in ["/..", "/../.."] { try? files.syncDirectory(directory + parent) }
         }

@@ -27,9 +27,20 @@ public enum SmallFile {
     }
 
     /// Replaces the file at once: a reader finds the old content or the new one.
-    /// - Parameter isPrivate: only the owner may ever read it, and it is synced when the call returns.
+    /// - Parameter isPrivate: not even the directory's group may read it, and it is synced when the call
+    ///   returns.
     public static func write(_ path: String, _ bytes: [UInt8], isPrivate: Bool = false) throws {
-        let files = PosixFileSystem()
+        try write(path, bytes, isPrivate: isPrivate, PosixFileSystem())
+    }
+
+    /// Like `write`, for a file without records or secrets that all users may read, such as a report.
+    public static func publish(_ path: String, _ bytes: [UInt8]) throws {
+        try write(path, bytes, isPrivate: false, PosixFileSystem(createsPublicFiles: true))
+    }
+
+    private static func write(_ path: String, _ bytes: [UInt8], isPrivate: Bool, _ files: PosixFileSystem)
+        throws
+    {
         let draft = path + ".new"
         // Another user may have a draft open that a crash has left.
         if isPrivate { try? files.remove(draft) }

@@ -42,7 +42,6 @@ public struct CredentialsImage: Equatable, Sendable {
     public var delegationTokenCount: Int { delegationTokens.count }
     /// All delegation tokens, in no particular order.
     public var allDelegationTokens: some Collection<DelegationTokenRecord> { delegationTokens.values }
-    public var hasScramCredentials: Bool { !scramCredentials.isEmpty }
     /// Users with SCRAM credentials, sorted.
     public var userNames: [String] { NameSet(scramCredentials.keys.map(\.user)).sorted() }
 

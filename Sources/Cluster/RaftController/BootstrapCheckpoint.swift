@@ -85,7 +85,8 @@ extension MetadataLog {
         }
     }
 
-    /// Makes the log's directory readable only by its owner, because the log holds user credentials.
+    /// Makes the log's directory readable only by its owner, because the log holds keys and passwords.
+    /// That includes a directory from Kafka or an earlier release, and one on a volume shared with a group.
     func restrictAccess() {
         do throws(IOError) {
             try log.directory.fileSystem.makePrivate(log.path)
@@ -117,9 +118,5 @@ extension Controller {
         var delta = MetadataDelta()
         try quorum.log.replay(into: &metadata, upTo: quorum.log.log.logEndOffset, noting: &delta)
         return metadata.image.features.isEmpty ? quorum.log.bootstrapImage : metadata.image
-    }
-
-    func protectCredentials() {
-        if image.credentials.hasScramCredentials { quorum.log.restrictAccess() }
     }
 }

@@ -179,7 +179,7 @@ public final class Controller {
             let outline = try LogOutline.read(quorum.log)
             endpoint.elections = quorum.log.committedElections(&committed, outline)
             readOrigin()
-            protectCredentials()
+            quorum.log.restrictAccess()
             observers.append(WeakObserver(observer: sessions))
             snapshotState.endOffset = committedOffset
             try quorum.start(committed, outline)
@@ -406,7 +406,6 @@ extension Controller: QuorumDriverDelegate {
         noteHistory()
         budget.spend(records.count)
         quorum.timeOuts.countReplicas(of: voterIDs, in: image)
-        if delta.changesCredentials { protectCredentials() }
         if records.isEmpty {
             for entry in observers { entry.observer?.quorumAdvanced(to: offset) }
         } else {
@@ -461,7 +460,6 @@ extension Controller: QuorumDriverDelegate {
         committed = snapshot
         noteHistory()
         quorum.timeOuts.countReplicas(of: voterIDs, in: image)
-        protectCredentials()
         snapshotState.endOffset = snapshot.endOffset
         for entry in observers { entry.observer?.metadataReplaced(snapshot.image) }
         lookAtOwnEntry()

@@ -24,10 +24,9 @@ final class WorkDirectory {
         try fileSystem.removeDirectory(directory)
     }
 
-    /// Creates a file that only its owner can read.
+    /// Creates a file that other users cannot read.
     func write(_ text: String, to path: String) throws(IOError) {
         let file = try fileSystem.open(path, .createNew)
-        try fileSystem.makePrivate(path)
         try file.write([BufferSlice(IOBuffer(copying: Array(text.utf8)))], at: 0)
     }
 

@@ -17,6 +17,7 @@ public enum SettingsPage {
         Difference(name: "process.roles", kafka: "", reason: "a node without settings is a whole cluster"),
         Difference(name: "node.id", kafka: "-1", reason: "a node without settings works"),
         Difference(name: "broker.id", kafka: "-1", reason: "not set"),
+        Difference(name: "listeners", kafka: "PLAINTEXT://:9092", reason: "the default has no logins"),
         Difference(name: "log.dir", kafka: "/tmp/kafka-logs", reason: "/tmp is emptied by many systems"),
         Difference(name: "retention.ms", kafka: "604800000", reason: "two weeks survive a holiday"),
         Difference(name: "log.retention.hours", kafka: "168", reason: "two weeks survive a holiday"),

@@ -17,8 +17,8 @@ internal import Glibc
 final class PosixDirectoryLock: DirectoryLock {
     let descriptor: OwnedDescriptor
 
-    init(_ path: String) throws(IOError) {
-        let opened = try PosixFileSystem.openDescriptor(.lock, path, O_RDWR | O_CREAT)
+    init(_ path: String, mode: mode_t) throws(IOError) {
+        let opened = try PosixFileSystem.openDescriptor(.lock, path, O_RDWR | O_CREAT, mode: mode)
         let number = opened.rawValue
         // Network file systems and sandboxes support one kind, both or none.
         let refusal = Self.refusal { () throws(IOError) in try Self.lockRecord(number, path) }

@@ -3,13 +3,22 @@ internal import CLinux
 internal import CShims
 internal import Glibc
 
-/// The kernel's files and directories. Files are made with mode 0644, directories with 0755, less the
-/// process's umask.
+/// The kernel's files and directories.
+///
+/// New files get mode 0600 and new directories 0700. In a directory with the set-group-ID bit, which is how
+/// operators and Kubernetes' `fsGroup` share a volume, its group may read them too. The umask can only take
+/// permissions away.
 public final class PosixFileSystem: FileSystem {
     /// Injects faults for tests; otherwise nil.
     public let disturbed: DisturbedDisk?
 
-    public init(disturbed: DisturbedDisk? = nil) { self.disturbed = disturbed }
+    private let createsPublicFiles: Bool
+
+    /// - Parameter createsPublicFiles: whether all users may read new files, as for manual pages.
+    public init(disturbed: DisturbedDisk? = nil, createsPublicFiles: Bool = false) {
+        self.disturbed = disturbed
+        self.createsPublicFiles = createsPublicFiles
+    }
 
     public func open(_ path: String, _ mode: OpenMode) throws(IOError) -> any File {
         let flags =
@@ -21,7 +30,8 @@ public final class PosixFileSystem: FileSystem {
             case .createSynced: O_RDWR | O_CREAT | O_EXCL | O_DSYNC
             case .readWriteSynced: O_RDWR | O_DSYNC
             }
-        let descriptor = try Self.openDescriptor(.open, path, flags)
+        let permissions: mode_t = flags & O_CREAT == 0 ? 0 : fileMode(for: path)
+        let descriptor = try Self.openDescriptor(.open, path, flags, mode: permissions)
         // Set afterwards, because a file system without O_DIRECT would create the file and then refuse it.
         // There, writes go through the page cache and O_DSYNC syncs them.
         if mode.syncsWrites { _ = SystemCall.once { fcntl(descriptor.rawValue, F_SETFL, __O_DIRECT) } }
@@ -32,15 +42,33 @@ public final class PosixFileSystem: FileSystem {
 
     /// Every descriptor is closed in a process that this one becomes (O_CLOEXEC).
     static func openDescriptor(
-        _ operation: IOOperation, _ path: String, _ flags: Int32, mode: mode_t = 0o644
+        _ operation: IOOperation, _ path: String, _ flags: Int32, mode: mode_t = 0o600
     ) throws(IOError) -> OwnedDescriptor {
         OwnedDescriptor(
             taking: try SystemCall.run(operation, path) { dmq_open(path, flags | O_CLOEXEC, mode) })
     }
 
+    private func fileMode(for path: String) -> mode_t { directoryMode(for: path) & 0o666 }
+
+    /// The mode of a new directory at `path`.
+    private func directoryMode(for path: String) -> mode_t {
+        if createsPublicFiles { return 0o755 }
+        let parent: String = Self.parent(of: path) ?? (path.hasPrefix("/") ? "/" : ".")
+        var status = stat()
+        guard (try? SystemCall.run(.stat, parent) { stat(parent, &status) }) != nil,
+            status.st_mode & S_ISGID != 0
+        else { return 0o700 }
+        return 0o700 | status.st_mode & 0o050
+    }
+
+    private func createInExistingParent(_ path: String) throws(IOError) {
+        let mode = directoryMode(for: path)
+        _ = try SystemCall.run(.createDirectory, path) { mkdir(path, mode) }
+    }
+
     public func createDirectory(_ path: String) throws(IOError) {
         do {
-            _ = try SystemCall.run(.createDirectory, path) { mkdir(path, 0o755) }
+            try createInExistingParent(path)
         } catch {
             switch error.errno {
             case .alreadyExists:
@@ -52,7 +80,7 @@ public final class PosixFileSystem: FileSystem {
                 try createDirectory(parent)
                 // Another thread or process may create it concurrently, which counts as success.
                 do {
-                    _ = try SystemCall.run(.createDirectory, path) { mkdir(path, 0o755) }
+                    try createInExistingParent(path)
                 } catch  where error.errno == .alreadyExists {}
             default:
                 throw error
@@ -188,8 +216,7 @@ public final class PosixFileSystem: FileSystem {
         _ = try SystemCall.run(.open, path) { chmod(path, mode) }
     }
 
-    /// Creates a file that only its owner can ever open. `makePrivate` comes too late for another user who
-    /// has opened the empty file.
+    /// Creates a file that only its owner can ever open, also in a directory that is shared with a group.
     public func createPrivate(_ path: String) throws(IOError) -> any File {
         let descriptor = try Self.openDescriptor(.open, path, O_RDWR | O_CREAT | O_EXCL, mode: 0o600)
         return PosixFile(
@@ -231,7 +258,9 @@ public final class PosixFileSystem: FileSystem {
         return (status.st_uid, status.st_gid)
     }
 
-    public func lock(_ path: String) throws(IOError) -> any DirectoryLock { try PosixDirectoryLock(path) }
+    public func lock(_ path: String) throws(IOError) -> any DirectoryLock {
+        try PosixDirectoryLock(path, mode: fileMode(for: path))
+    }
 
     public func isLocked(_ path: String) -> Bool { PosixDirectoryLock.isHeld(path) }
 }

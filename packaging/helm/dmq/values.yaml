@@ -38,6 +38,9 @@ apply:
   secretName: ""
   # Things whose names begin with one of these prefixes are deleted unless the definitions have them.
   prune: []
+  # Without this the Job fails and changes nothing if its plan destroys records or access, as pruning or a shorter
+  # retention does. Set it for one upgrade, after you have read the plan in the Job's log.
+  acceptLoss: false
 
 # A change here needs the steps in docs/reference/kubernetes.md#volumes, which a refused upgrade prints too.
 storage:

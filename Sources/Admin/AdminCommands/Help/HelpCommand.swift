@@ -33,9 +33,9 @@ enum HelpCommand {
     }
 
     private static func writePages(_ directory: String, _ program: CommandDescription) throws -> Int32 {
-        try PosixFileSystem().createDirectory(directory)
+        try PosixFileSystem(createsPublicFiles: true).createDirectory(directory)
         for page in ManualPage.all(program) {
-            try SmallFile.write("\(directory)/\(page.name).1", Array(page.text.utf8))
+            try SmallFile.publish("\(directory)/\(page.name).1", Array(page.text.utf8))
         }
         return 0
     }

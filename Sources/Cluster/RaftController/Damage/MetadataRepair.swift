@@ -122,7 +122,7 @@ final class MetadataRepair {
             return
         }
         (stage, isClosed) = (.fetching, false)
-        controller.protectCredentials()
+        quorum.log.restrictAccess()
         controller.snapshotState.byteCountBefore = 0
         quorum.resumeAfterRepair()
     }

@@ -44,7 +44,9 @@ extension Benchmark {
         // A wrong workload is refused before any node starts.
         let load = try BenchmarkLoad(
             workload: runs.arguments + runs.times + ["--bootstrap", "127.0.0.1:9092"])
-        if let folder = options.workload.resultFolder { try PosixFileSystem().createDirectory(folder) }
+        if let folder = options.workload.resultFolder {
+            try PosixFileSystem(createsPublicFiles: true).createDirectory(folder)
+        }
         let settings: [Setting] = [
             ("workload", load.name), ("nodes", "\(nodeCount)"), ("partitions", "\(load.partitionCount)"),
             ("rate", load.rate.map { "\($0)" } ?? "unlimited"),

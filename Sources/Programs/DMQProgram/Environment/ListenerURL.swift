@@ -25,7 +25,7 @@ enum ListenerURL {
         let authority = listener.bind.isWildcard ? "127.0.0.1:\(address.port)" : "\(address)"
         let url = "\(listener.securityProtocol.hasTLS ? "https" : "http")://\(authority)\n"
         do {
-            try SmallFile.write(path, Array(url.utf8))
+            try SmallFile.publish(path, Array(url.utf8))
         } catch {
             logger.log(.warn, "URL for the health check not written", [LogField("reason", "\(error)")])
         }

@@ -6,6 +6,10 @@ enum ServerBanner {
     static func text(_ node: BrokerNode) -> String {
         var lines = ["dmq node \(node.configuration.nodeID), cluster \(node.clusterID)"]
         for listener in node.listeners { lines.append("  \(listener.name) on \(listener.address)") }
+        if !node.configuration.settings.isSet(BrokerSettings.listeners) {
+            lines.append(
+                "  only this machine is served; for others, set listeners or give --listen HOST:PORT")
+        }
         for path in node.configuration.directoryPaths { lines.append("  data in \(path)") }
         if let path = node.configuration.metadataOnlyPath { lines.append("  metadata log in \(path)") }
         if let url = consoleURL(node) { lines.append("  console at \(url)") }
@@ -53,7 +57,7 @@ enum ServerBanner {
         {
             lines += [
                 "  clients are sent to this container's own address; for a published port, set",
-                "    DMQ_ADVERTISED_LISTENERS=\(listener.name)://localhost:\(listener.bind.port)",
+                "    DMQ_ADVERTISED_LISTENERS=\(listener.name)://127.0.0.1:\(listener.bind.port)",
             ]
         }
         // Each module of Testcontainers waits for one of these messages.

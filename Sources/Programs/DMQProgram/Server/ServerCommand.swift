@@ -21,9 +21,9 @@ enum ServerCommand {
                 summary: "print a settings file with all settings and their defaults, and those of --set"),
         ],
         examples: [
-            CommandExample("dmq server", "on port 9092, with its data in ./dmq-data"),
+            CommandExample("dmq server", "for this machine, on port 9092, with its data in ./dmq-data"),
             CommandExample(
-                "dmq server --listen 127.0.0.1:19092 --data-dir /tmp/dmq", "for this machine only"),
+                "dmq server --listen 19092 --data-dir /tmp/dmq", "on another port, and in another directory"),
             CommandExample(
                 "dmq server --config server.properties --set log.retention.ms=7d",
                 "with the settings of a file, except for one"),

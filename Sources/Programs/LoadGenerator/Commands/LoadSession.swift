@@ -91,5 +91,5 @@ enum LoadSession {
 
 extension LoadResult {
     /// Writes a result file.
-    package func save(to path: String) throws { try SmallFile.write(path, Array(json(isWhole: true).utf8)) }
+    package func save(to path: String) throws { try SmallFile.publish(path, Array(json(isWhole: true).utf8)) }
 }

@@ -31,7 +31,7 @@ package enum ReportCommand {
             throw LoadError.input("the report would replace the result \(output)")
         }
         let report = HTMLReport(labels: Set(names).count == names.count ? names : paths, results: results)
-        try SmallFile.write(output, Array(report.html.utf8))
+        try SmallFile.publish(output, Array(report.html.utf8))
         if !report.differences.isEmpty {
             warn("these settings differ: \(report.differences.joined(separator: ", "))")
         }

@@ -159,9 +159,13 @@ struct DirectoryOpener {
             return try fileSystem.lock(LogLayout.path(path, LogLayout.lockFile))
         } catch {
             if error.errno == .busy { throw .refused(.locked(path: path, reason: "\(error)")) }
-            let remedy = "; give the directory and all its files to the user of the node, with chown -R"
-            throw .disk("\(error)" + (error.errno == .accessDenied ? remedy : ""))
+            throw Self.failure(error)
         }
+    }
+
+    private static func failure(_ error: IOError) -> Failure {
+        let remedy = "; give the directory and all its files to the user of the node, with chown -R"
+        return .disk("\(error)" + (error.errno == .accessDenied ? remedy : ""))
     }
 
     /// A new disk joins the cluster of the node's other directories, also of those that are opened later.
@@ -212,7 +216,7 @@ struct DirectoryOpener {
         do throws(StateFileError) {
             return try body()
         } catch {
-            if case .io(let cause) = error { throw .disk("\(cause)") }
+            if case .io(let cause) = error { throw Self.failure(cause) }
             throw .refused(.malformed(error))
         }
     }

@@ -22,7 +22,9 @@ extension Listener {
     fileprivate func isReached(at server: HostAndPort) -> Bool {
         if server == advertised { return true }
         let isLocal = ["localhost", "127.0.0.1", "::1"].contains(server.host)
-        return server.port == bind.port && (server.host == bind.host || isLocal && bind.isWildcard)
+        let host: String = server.host == "localhost" ? "127.0.0.1" : server.host
+        let isBound: Bool = bind.host == server.host || bind.host == host
+        return server.port == bind.port && (isBound || isLocal && bind.isWildcard)
     }
 }
 

@@ -2,10 +2,12 @@
 extension BrokerSettings {
     public static let listeners = BrokerSetting<[ListenerAddress]>(
         "listeners",
-        default: [ListenerAddress(name: "PLAINTEXT", address: HostAndPort(host: "", port: 9092))],
+        default: [ListenerAddress(name: "PLAINTEXT", address: HostAndPort(host: "127.0.0.1", port: 9092))],
         .notEmpty,
         meaning: "the addresses on which the node listens, each as `NAME://HOST:PORT`; an empty"
-            + " host means all addresses of the machine, port 0 any free port")
+            + " host means all addresses of the machine, port 0 any free port. The default has all addresses"
+            + " in the image, and if `advertised.listeners` or the addresses of the controllers name another"
+            + " host than `localhost` or 127.0.0.1")
     public static let advertisedListeners = BrokerSetting<[ListenerAddress]?>(
         "advertised.listeners", default: nil,
         meaning: "the addresses that the node publishes for clients and other nodes to connect to;"

@@ -47,7 +47,7 @@ public struct ChildProcess: Sendable {
     public init(_ path: String, _ arguments: [String], logPath: String) throws(IOError) {
         try self.init(path, words: [path] + arguments, variables: [], flags: POSIX_SPAWN_SETPGROUP) {
             posix_spawn_file_actions_addopen(&$0, 0, "/dev/null", O_RDONLY, 0)
-            posix_spawn_file_actions_addopen(&$0, 1, logPath, O_WRONLY | O_CREAT | O_APPEND, 0o644)
+            posix_spawn_file_actions_addopen(&$0, 1, logPath, O_WRONLY | O_CREAT | O_APPEND, 0o600)
             posix_spawn_file_actions_adddup2(&$0, 1, 2)
         }
     }

@@ -51,6 +51,9 @@ spec:
             {{- range $.Values.apply.prune }}
             - {{ print "--prune=" . | toJson }}
             {{- end }}
+            {{- if $.Values.apply.acceptLoss }}
+            - --yes
+            {{- end }}
           env: {{- include "dmq.clientVariables" $ | nindent 12 }}
             - name: DMQ_BOOTSTRAP
               value: {{ $name }}-0.{{ include "dmq.domain" $ }}:9092,{{ include "dmq.bootstrapHost" $ }}:9092
