@@ -19,7 +19,7 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Span
 
 from clusters import Cluster
 from harness import SECURED_NODES, make_certificates, stores, suspend
-from rest_client import basic
+from rest_client import Rest, basic
 from scripts.topic_creation import create_topics
 from scripts.waiting import PATIENCE_SECONDS, wait_for
 
@@ -212,6 +212,14 @@ def test_ids_are_unique_and_readable_everywhere_while_nodes_fail(system):
     alone = registry(cluster, cluster.nodes[0])
     assert json.loads(alone.get_schema(ids[-1]).schema_str)["doc"] == "47"
     assert alone.register_schema("s", avro(doc="0")) == ids[0]
+
+
+def test_the_key_with_the_highest_id_cannot_be_deleted(system):
+    cluster = Cluster(system, voters=1)
+    registry(cluster).register_schema("orders-value", avro())
+    rest, key = Rest(cluster.addresses[1]), "coordination/keys/dmq.schemas.highest-id"
+    assert "cannot be deleted" in str(rest.call("DELETE", key, status=400))
+    assert rest.get(key)["value"] == "1"
 
 
 def test_topic_of_another_registry_is_read_only_until_it_is_handed_over(system):

@@ -1,5 +1,6 @@
 public import ClusterMetadata
 internal import KafkaProtocol
+internal import RecordFormat
 
 /// Creates a key in the cluster's key-value store, or replaces its value.
 public struct PutKey: SessionCommand {
@@ -67,6 +68,11 @@ public struct DeleteKey: ControllerCommand {
     ) throws(CommandRefusal) -> Decision<KeyImage> {
         guard let known = image.coordination.keys[name] else {
             throw CommandRefusal(.resourceNotFound, "there is no key \(TopicName.quoted(name))")
+        }
+        guard name != SchemaTopic.highestIDKey else {
+            throw CommandRefusal(
+                .policyViolation,
+                "the key \(TopicName.quoted(name)) cannot be deleted: it keeps the IDs of schemas unique")
         }
         try Optional(known).check(name, expectedVersion)
         return Decision(known, records: [CoordinationRecord.keyEnd(name).record])
