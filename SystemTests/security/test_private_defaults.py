@@ -11,9 +11,9 @@ from commands import dmq
 from harness import ROOT
 from scripts.waiting import wait_for
 
-# A network of the node's own, where port 9092 is free. There 127.0.0.2 stands for another address of the
-# machine: a socket on 127.0.0.1 does not accept its connections.
-OWN_NETWORK = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+# A network of the node's own, where port 9092 is free. There 10.9.0.1 is the machine's other address.
+SET_UP = 'ip link set lo up && ip address add 10.9.0.1/32 dev lo && exec "$@"'
+OWN_NETWORK = ["unshare", "--map-root-user", "--net", "sh", "-c", SET_UP, "sh"]
 METADATA = "__cluster_metadata-0"
 
 
@@ -36,7 +36,7 @@ def test_a_node_without_settings_serves_only_this_machine(system):
     process, log = start_in_own_network(system, "")
     wait_for("the broker's start", lambda: "data in" in log.read_text())
     assert system.run(*in_network_of(process), system.dmq, "topic", "create", "orders").status == 0
-    assert not accepts(system, process, "127.0.0.2:9092")
+    assert not accepts(system, process, "10.9.0.1:9092")
     assert "only this machine is served" in log.read_text()
 
 
@@ -47,10 +47,10 @@ def test_a_node_without_settings_serves_only_this_machine(system):
         ("--set advertised.listeners=PLAINTEXT://localhost:9092", [], 9092, False),
         ("--set controller.quorum.bootstrap.servers=localhost:9092", [], 9092, False),
         ("--listen :9093", [], 9093, True),
-        ("--set advertised.listeners=PLAINTEXT://127.0.0.2:9092", [], 9092, True),
-        ("--set controller.quorum.voters=1@127.0.0.2:9092", [], 9092, True),
-        ("--listen 9093 --set controller.quorum.voters=1@127.0.0.2:9093", [], 9093, True),
-        ("--listen 127.0.0.1:9093 --set advertised.listeners=PLAINTEXT://127.0.0.2:9093", [], 9093, False),
+        ("--set advertised.listeners=PLAINTEXT://10.9.0.1:9092", [], 9092, True),
+        ("--set controller.quorum.voters=1@10.9.0.1:9092", [], 9092, True),
+        ("--listen 9093 --set controller.quorum.voters=1@10.9.0.1:9093", [], 9093, True),
+        ("--listen 127.0.0.1:9093 --set advertised.listeners=PLAINTEXT://10.9.0.1:9093", [], 9093, False),
         ("--ignore-environment", ["DMQ_IN_IMAGE=true"], 9092, True),
     ],
 )
@@ -58,7 +58,14 @@ def test_other_addresses_are_served_when_a_setting_asks_for_them(system, options
     process, log = start_in_own_network(system, options, *variables)
     wait_for("the broker's start", lambda: "data in" in log.read_text())
     assert accepts(system, process, f"127.0.0.1:{port}")
-    assert accepts(system, process, f"127.0.0.2:{port}") == is_open
+    assert accepts(system, process, f"10.9.0.1:{port}") == is_open
+
+
+@pytest.mark.parametrize("setting", ["advertised.listeners=PLAINTEXT://", "controller.quorum.voters=1@"])
+def test_another_loopback_address_opens_no_other_one(system, setting):
+    process, log = start_in_own_network(system, f"--set {setting}127.0.0.2:9092")
+    wait_for("the broker's start", lambda: "data in" in log.read_text())
+    assert accepts(system, process, "127.0.0.2:9092") and not accepts(system, process, "10.9.0.1:9092")
 
 
 def test_the_printed_docker_commands_publish_to_this_machine_only():

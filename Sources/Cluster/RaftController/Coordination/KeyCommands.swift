@@ -24,7 +24,10 @@ public struct PutKey: SessionCommand {
         let coordination = image.coordination
         try CoordinationLimits.check(name: name)
         try CoordinationLimits.check(value: value)
-        if let session { _ = try coordination.session(session) }
+        if let session {
+            try checkRemovable(name)
+            _ = try coordination.session(session)
+        }
         let known = coordination.keys[name]
         try known.check(name, expectedVersion)
         if let known, let session, known.session != session {
@@ -69,14 +72,19 @@ public struct DeleteKey: ControllerCommand {
         guard let known = image.coordination.keys[name] else {
             throw CommandRefusal(.resourceNotFound, "there is no key \(TopicName.quoted(name))")
         }
-        guard name != SchemaTopic.highestIDKey else {
-            throw CommandRefusal(
-                .policyViolation,
-                "the key \(TopicName.quoted(name)) cannot be deleted: it keeps the IDs of schemas unique")
-        }
+        try checkRemovable(name)
         try Optional(known).check(name, expectedVersion)
         return Decision(known, records: [CoordinationRecord.keyEnd(name).record])
     }
+}
+
+/// Throws for the key that neither a request nor the end of a session may delete.
+private func checkRemovable(_ name: String) throws(CommandRefusal) {
+    guard name == SchemaTopic.highestIDKey else { return }
+    throw CommandRefusal(
+        .policyViolation,
+        "the key \(TopicName.quoted(name)) cannot be deleted or end with a session: it keeps the IDs of "
+            + "schemas unique")
 }
 
 extension KeyImage? {

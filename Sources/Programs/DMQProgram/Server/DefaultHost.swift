@@ -1,4 +1,5 @@
 import Settings
+import SystemIO
 
 /// The host of a listener for which the user names none: the default of `listeners`, and `--listen PORT`.
 ///
@@ -10,27 +11,32 @@ enum DefaultHost {
     /// Whether a value of `--listen` has no host, not even an empty one.
     static func applies(toOption text: String) -> Bool { !text.contains(":") }
 
-    /// Returns the settings with all addresses in place of the default host, if the node is for a network.
+    /// Returns the settings with the host that the node needs in place of `local`.
     /// - Parameter listenOptions: the values of `--listen`, each of which has become one listener.
     static func resolved(in settings: SettingValues, listenOptions: [String]) -> SettingValues {
         let isDefault: [Bool] =
             listenOptions.isEmpty ? [!settings.isSet(BrokerSettings.listeners)] : listenOptions.map(applies)
-        guard isDefault.contains(true), ImageVariables.isInImage || namesOtherHost(settings) else {
-            return settings
-        }
+        let host: String = neededHost(settings)
+        guard isDefault.contains(true), host != local else { return settings }
         let listeners: [String] = zip(settings[BrokerSettings.listeners], isDefault).map { given, isDefault in
-            "\(given.name)://" + (isDefault ? ":\(given.address.port)" : "\(given.address)")
+            "\(given.name)://\(isDefault ? HostAndPort(host: host, port: given.address.port) : given.address)"
         }
         var texts = settings.texts(in: .commandLine)
         texts[BrokerSettings.listeners.name] = listeners.joined(separator: ",")
         return settings.replacing(.commandLine, with: texts).values
     }
 
-    /// Whether the node advertises another address than the local one, or has a controller there.
-    private static func namesOtherHost(_ settings: SettingValues) -> Bool {
-        var addresses: [HostAndPort] = settings[BrokerSettings.quorumBootstrapServers]
-        addresses += settings[BrokerSettings.quorumVoters].map(\.address)
-        addresses += (settings[BrokerSettings.advertisedListeners] ?? []).map(\.address)
-        return addresses.contains { $0.host != local && $0.host != "localhost" }
+    /// Empty, for all addresses, if the node advertises an address beyond loopback or has a controller there.
+    /// Otherwise the loopback address at which the settings say that the node is reached.
+    private static func neededHost(_ settings: SettingValues) -> String {
+        let voters = settings[BrokerSettings.quorumVoters]
+        var own: [HostAndPort] = (settings[BrokerSettings.advertisedListeners] ?? []).map(\.address)
+        own += voters.filter { $0.nodeID == settings[BrokerSettings.nodeID] }.map(\.address)
+        let all: [HostAndPort] = own + voters.map(\.address) + settings[BrokerSettings.quorumBootstrapServers]
+        let isLocal: Bool = all.allSatisfy {
+            $0.host == "localhost" || HostAddress($0.host)?.isLoopback == true
+        }
+        guard isLocal, !ImageVariables.isInImage else { return "" }
+        return own.first { $0.host != "localhost" }?.host ?? local
     }
 }

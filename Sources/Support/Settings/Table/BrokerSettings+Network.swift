@@ -6,8 +6,8 @@ extension BrokerSettings {
         .notEmpty,
         meaning: "the addresses on which the node listens, each as `NAME://HOST:PORT`; an empty"
             + " host means all addresses of the machine, port 0 any free port. The default has all addresses"
-            + " in the image, and if `advertised.listeners` or the addresses of the controllers name another"
-            + " host than `localhost` or 127.0.0.1")
+            + " in the image, and if `advertised.listeners` or the addresses of the controllers name a host"
+            + " other than `localhost` or a loopback address")
     public static let advertisedListeners = BrokerSetting<[ListenerAddress]?>(
         "advertised.listeners", default: nil,
         meaning: "the addresses that the node publishes for clients and other nodes to connect to;"
