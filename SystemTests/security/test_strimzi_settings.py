@@ -42,6 +42,7 @@ def test_options_that_remain_are_warned_of_and_a_client_names_its_own(system):
         PREFIX + "sasl.login.callback.handler.class": "io.strimzi.Login",
     }
     settings[PREFIX + "sasl.oauthbearer.expected.issuer"] = "issuer"
+    settings[PREFIX + "sasl.oauthbearer.expected.audience"] = "dmq"
     address = system.broker({**BEARER, **settings}).address
     log = "".join(system.logs().values())
     assert "oauth.groups.claim has no equivalent" in log and "hush" not in log

@@ -49,17 +49,6 @@ import Testing
         }
     }
 
-    @Test("a listener that has only Kafka's default mechanism would take passwords too")
-    func defaultMechanism() {
-        expect("difference: broker 1: listener INNER takes only Kerberos in Kafka") {
-            $0.brokers[0].settings = [
-                "listeners": "INNER://:1,PARTNERS://:2,PLAINTEXT://:3",
-                "listener.security.protocol.map": "INNER:SASL_SSL,PARTNERS:SASL_SSL,PLAINTEXT:PLAINTEXT",
-                "listener.name.partners.sasl.enabled.mechanisms": "SCRAM-SHA-256",
-            ]
-        }
-    }
-
     @Test("controllers get the settings of replaced brokers, and replicas are checked to the end")
     func lastSteps() {
         var survey = Self.survey()

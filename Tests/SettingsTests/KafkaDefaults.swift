@@ -237,6 +237,8 @@ let kafkaBrokerDefaults = kafkaDefaults(
     sasl.kerberos.ticket.renew.window.factor 0.8
     sasl.mechanism.controller.protocol GSSAPI
     sasl.mechanism.inter.broker.protocol GSSAPI
+    sasl.oauthbearer.allow.unverified.audience false
+    sasl.oauthbearer.allow.unverified.issuer false
     sasl.oauthbearer.clock.skew.seconds 30
     sasl.oauthbearer.expected.audience -
     sasl.oauthbearer.expected.issuer -

@@ -56,6 +56,33 @@ extension Principal {
     /// The principal that stands for all others in entries.
     public static let everyone = Principal(name: "*")
 
+    /// The user that an operator means by `alice` or `User:alice`.
+    package init(user text: String) {
+        let typed = Principal(text).flatMap { $0.type.lowercased() == "user" ? $0.name : nil }
+        self.init(name: typed ?? text)
+    }
+
+    /// The principal that an operator means. Names may have colons, as `system:serviceaccount:shop:app` does,
+    /// so only a capitalized word is a type. Plug-ins of Kafka have types such as `Group`.
+    package init(meant text: String) {
+        if let typed = Principal(text), typed.type.first?.isUppercase == true,
+            typed.type.allSatisfy(\.isLetter),
+            typed.type.lowercased() != "user"
+        {
+            self = typed
+        } else {
+            self.init(user: text)
+        }
+    }
+
+    /// The principals to look for in stored entries: the one that is meant, and the one with exactly this
+    /// text if that differs. Kafka's tools store such entries, which apply to nobody.
+    package static func spellings(of text: String) -> [Principal] {
+        let meant = Principal(meant: text)
+        guard let exact = Principal(text), exact != meant else { return [meant] }
+        return [meant, exact]
+    }
+
     /// Reads `User:alice`; nil for text without a colon or a type.
     public init?(_ text: String) {
         // By scalars: a name that begins with a combining mark would make one Character with the colon.

@@ -103,6 +103,11 @@ extension Lane {
         }
     }
 
+    /// Closes the connections that `isSelected` picks, with `words` as the reason in the log.
+    package func closeConnections(because words: String, where isSelected: (Connection) -> Bool) {
+        for connection in connections.all.filter(isSelected) { connection.close(because: words) }
+    }
+
     func closeConnections() {
         while let connection = connections.all.last { connection.close(.shutdown) }
     }

@@ -66,27 +66,10 @@ extension MigrationReview {
         for text in safeguards.unmet(known.map { GivenSetting($0.key, $0.value) }).sorted() {
             add(.blocker, "dmq would not start: \(text)", subject)
         }
-        for listener in Self.listenersWithDefaultMechanism(of: broker) {
-            add(.difference, BrokerSettings.passwordsBesideKerberos(listener: listener), subject)
-        }
         for (name, kafka, own) in Self.keptDefaults(of: broker) {
             add(
                 .difference, "the default of \(name) is \(own), not \(kafka); the steps keep Kafka's", subject
             )
-        }
-    }
-
-    /// The listeners with SASL whose mechanisms no setting names. Kafka's default is GSSAPI alone.
-    private static func listenersWithDefaultMechanism(of broker: KafkaSurvey.Broker) -> [String] {
-        let mechanisms = BrokerSettings.saslMechanisms.name
-        guard broker.runsKafka, !broker.settings.keys.contains(mechanisms) else { return [] }
-        let values = SettingValues().replacing(.file, with: broker.settings.compactMapValues { $0 }).values
-        let protocols = values[BrokerSettings.securityProtocolMap]
-        return values[BrokerSettings.listeners].map(\.name).filter { name in
-            let spoken =
-                protocols.first { $0.name == name }?.securityProtocol ?? SecurityProtocol(rawValue: name)
-            return spoken?.hasSasl == true
-                && !broker.settings.keys.contains("listener.name.\(name.lowercased()).\(mechanisms)")
         }
     }
 

@@ -102,6 +102,10 @@ enum QuotaCommand {
     private static func remove(
         _ entity: QuotaEntity, _ command: ParsedCommand, _ admin: Admin, _ output: Output
     ) async throws {
+        // Kafka's tools store a name such as User:bob as it is given.
+        var (entity, exact) = (entity, entity)
+        if let user = command.textIfGiven("user") { exact.parts[.user] = .named(user) }
+        if exact != entity, try await !admin.describeQuotas(exact, isStrict: true).isEmpty { entity = exact }
         let current = try await admin.describeQuotas(entity, isStrict: true).first { $0.entity == entity }
         let known = current?.values.keys.sorted() ?? []
         let names = command.arguments.isEmpty ? known : command.arguments

@@ -25,7 +25,7 @@ enum AccessControlEndpoints {
     static let schemas: [(String, Schema)] = [("Acl", .object(fields))]
 
     private static let fields = [
-        SchemaField("principal", .text, "such as User:alice"),
+        SchemaField("principal", .text, "such as User:alice, or a user's name"),
         SchemaField("host", .text, isOptional: true, "an address or a network; else * for all"),
         SchemaField("permission", .choice(permissions.map(\.0)), isOptional: true, "else Allow"),
         SchemaField("operation", .choice(operations.map(\.0))),
@@ -71,7 +71,7 @@ enum AccessControlEndpoints {
     }
 
     private static func create(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let entry = try read(call)
+        let entry = try read(call)[0]
         guard entry.host.isValid else {
             throw .badRequest(
                 "host cannot be \(quotedText(entry.host.text)): the ACL would match no client.",
@@ -90,7 +90,15 @@ enum AccessControlEndpoints {
     }
 
     private static func delete(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let entry = try read(call)
+        let entries = try read(call)
+        for entry in entries.reversed() where try delete(entry, call) {
+            return HTTPAnswer.json { write(entry, &$0) }
+        }
+        throw .notFound("No ACL says: \(entries[0]).", hint: "GET /api/v1/acls lists all ACLs.")
+    }
+
+    /// - Returns: whether the entry existed.
+    private static func delete(_ entry: AccessControlEntry, _ call: Call) throws(RequestRefusal) -> Bool {
         let request = DeleteACLsRequest(filters: [
             .init(
                 resourceTypeFilter: entry.pattern.type.rawValue, resourceNameFilter: entry.pattern.name,
@@ -101,17 +109,13 @@ enum AccessControlEndpoints {
         let result = try call.ask(request, version: 3).filterResults.first
         try RequestRefusal.check(
             result?.errorCode ?? .unknownServerError, result?.errorMessage, subject: "ACLs")
-        guard result?.matchingACLs.isEmpty == false else {
-            throw .notFound("No ACL says: \(entry).", hint: "GET /api/v1/acls lists all ACLs.")
-        }
-        return HTTPAnswer.json { write(entry, &$0) }
+        return result?.matchingACLs.isEmpty == false
     }
 
-    private static func read(_ call: Call) throws(RequestRefusal) -> AccessControlEntry {
+    /// The entry that is meant, then that with the principal's exact spelling if it differs.
+    private static func read(_ call: Call) throws(RequestRefusal) -> [AccessControlEntry] {
         let body = try BodyReader(call.body, fields: fields.map(\.name))
-        guard let principal = Principal(try body.name("principal")) else {
-            throw body.wrong("principal", "has no type, as in User:alice")
-        }
+        let principals = Principal.spellings(of: try body.name("principal"))
         let type = try body.choice("resourceType", types)
         let standardName = type == .cluster ? ResourceType.clusterName : nil
         guard let name = try body.nameIfGiven("resourceName") ?? standardName else {
@@ -121,9 +125,11 @@ enum AccessControlEndpoints {
         let isDenial = try body.choiceIfGiven("permission", permissions)
         let kind = try body.choiceIfGiven("patternType", kinds)
         let operation = AccessOperation(rawValue: try body.choice("operation", operations))
-        return AccessControlEntry(
-            principal, from: host.map { HostPattern($0) } ?? .any, isDenial: isDenial ?? false, operation,
-            on: AccessControlEntry.Pattern(type, name, kind ?? .literal))
+        return principals.map { principal in
+            AccessControlEntry(
+                principal, from: host.map { HostPattern($0) } ?? .any, isDenial: isDenial ?? false, operation,
+                on: AccessControlEntry.Pattern(type, name, kind ?? .literal))
+        }
     }
 
     private static func write(_ entry: AccessControlEntry, _ json: inout JSONText) {

@@ -2,6 +2,7 @@ internal import AdminViews
 internal import Base
 internal import ClusterRules
 internal import KafkaProtocol
+internal import Security
 internal import TextFormats
 
 /// Quotas of users, client IDs and addresses.
@@ -41,18 +42,37 @@ enum QuotaEndpoints {
     }
 
     private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        let quotas = try describe(call)
+        return HTTPAnswer.json { $0.objects("quotas", quotas, write) }
+    }
+
+    private static func describe(_ call: Call) throws(RequestRefusal) -> [Quota] {
         let response = try call.ask(DescribeClientQuotasRequest(components: [], strict: false), version: 1)
         try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "quotas")
-        let quotas = (response.entries ?? []).map { entry in
+        return (response.entries ?? []).map { entry in
             Quota(
                 entity: entry.entity.map { ($0.entityType, $0.entityName) },
                 values: entry.values.map { ($0.key, $0.value) })
         }
-        return HTTPAnswer.json { $0.objects("quotas", quotas, write) }
+    }
+
+    /// `User:bob` means the user bob, except to remove the quotas that are stored under exactly that name.
+    private static func resolvingUser(of given: Quota, _ call: Call) throws(RequestRefusal) -> Quota {
+        guard let index = given.entity.firstIndex(where: { $0.type == "user" }),
+            let text = given.entity[index].name, Principal(user: text).name != text
+        else { return given }
+        if given.values.allSatisfy({ $0.value == nil }),
+            try describe(call).contains(where: { $0.entity.contains { $0 == given.entity[index] } })
+        {
+            return given
+        }
+        var quota = given
+        quota.entity[index].name = Principal(user: text).name
+        return quota
     }
 
     private static func change(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let quota = try read(call)
+        let quota = try resolvingUser(of: try read(call), call)
         let entry = AlterClientQuotasRequest.EntryData(
             entity: quota.entity.map { .init(entityType: $0.type, entityName: $0.name) },
             ops: quota.values.map { .init(key: $0.key, value: $0.value ?? 0, remove: $0.value == nil) })

@@ -18,7 +18,8 @@ public struct AclArguments {
     public static let operationNames = AccessOperation.allCases.map { $0.name.lowercased() } + ["all"]
 
     public static let notes = [
-        "USER: a name such as alice, a principal such as User:alice, or '*' for all users.",
+        "USER: a name such as alice or system:serviceaccount:shop:app, a principal such as User:alice, or "
+            + "'*' for all users.",
         "OPERATION: " + operationNames.joined(separator: ", ") + ".",
         "RESOURCE: topic:NAME, group:NAME, transactional-id:NAME, user:NAME, token:NAME or cluster. A name "
             + "that ends with * stands for all that begin so, and * alone for all of the type.",
@@ -33,7 +34,7 @@ public struct AclArguments {
     }
 
     /// A name alone stands for a user.
-    public static func principal(_ text: String) -> Principal { Principal(text) ?? Principal(name: text) }
+    public static func principal(_ text: String) -> Principal { Principal(meant: text) }
 
     /// Nil stands for all operations.
     public static func operation(_ text: String) throws(CommandLineError) -> AccessOperation? {
@@ -58,8 +59,10 @@ public struct AclArguments {
             return AccessControlEntry.Pattern(.cluster, ResourceType.clusterName)
         }
         for (word, type) in types where text.lowercased().hasPrefix(word + ":") {
-            let name = String(text.dropFirst(word.count + 1))
+            var name = String(text.dropFirst(word.count + 1))
             if name.isEmpty { break }
+            // The name of such a resource is a whole principal.
+            if type == .user, name != AccessControlEntry.Pattern.wildcard { name = "\(principal(name))" }
             if name != AccessControlEntry.Pattern.wildcard, name.hasSuffix("*") {
                 return AccessControlEntry.Pattern(type, String(name.dropLast()), .prefixed)
             }

@@ -1,5 +1,6 @@
 public import CommandLineKit
 public import DMQClient
+internal import Security
 internal import Settings
 internal import TextFormats
 
@@ -22,7 +23,7 @@ public enum QuotaText {
                     throw .badValue(
                         option: "--\(option)", value: name, reason: "--\(option)-defaults is given as well")
                 }
-                parts[kind] = .named(name)
+                parts[kind] = .named(kind == .user ? Principal(user: name).name : name)
             } else if hasDefaults {
                 parts[kind] = .defaults
             }
@@ -33,6 +34,11 @@ public enum QuotaText {
                 reason: "a quota is for an address, or for a user and client")
         }
         return QuotaEntity(parts)
+    }
+
+    /// A name as `entity` reads it back.
+    static func word(for name: String, of kind: QuotaEntity.Kind) -> String {
+        kind == .user && Principal(user: name).name != name ? "\(Principal(name: name))" : name
     }
 
     /// The value of a quota: bytes per second may have a unit, other quotas are plain numbers.

@@ -78,7 +78,22 @@ public struct AlterScramCredentials: ControllerCommand {
                 return .userScramCredential(upsertion)
             }
         }
-        return Decision(outcomes, records: records)
+        return Decision(outcomes, records: records + Self.tokenRemovals(after: records, image.credentials))
+    }
+
+    /// Removes the delegation tokens of users that lose their last credential, or they could still log in.
+    private static func tokenRemovals(after records: [MetadataRecord], _ image: CredentialsImage)
+        -> [MetadataRecord]
+    {
+        var owners: NameSet = []
+        for case .removeUserScramCredential(let removal) in records
+        where image.scramCredentials(of: removal.name).count == 1 {
+            owners.insert(Principal(name: removal.name).description)
+        }
+        if owners.isEmpty { return [] }
+        return image.allDelegationTokens.filter { owners.contains($0.owner) }.map(\.tokenID).sorted().map {
+            .removeDelegationToken(RemoveDelegationTokenRecord(tokenID: $0))
+        }
     }
 
     private static func check(_ user: String, _ mechanism: Int8) throws(CommandRefusal) {

@@ -52,6 +52,11 @@ public final class SaslLogin: Sendable, CustomStringConvertible {
     /// The mechanism as `sasl.mechanism` has it.
     public var mechanismName: String { kerberos == nil ? mechanism.name : LoginMechanism.kerberos.name }
 
+    /// The user of a password; nil for tokens and tickets.
+    package var user: String? {
+        if case .password(let user, _) = credentials { user } else { nil }
+    }
+
     package var kerberos: KerberosLogin? {
         if case .kerberos(let login) = credentials { login } else { nil }
     }

@@ -49,6 +49,14 @@ public struct ScramServer: SaslServer {
         }
     }
 
+    /// The part of the cluster's metadata on which a login rests.
+    package enum Basis: Sendable {
+        case password(user: String, ScramMechanism, storedKey: [UInt8])
+        case delegationToken(id: String)
+    }
+
+    /// Nil until the client has named a known user or token.
+    package private(set) var basis: Basis?
     private let mechanism: ScramMechanism
     private let lookUp: @Sendable (String) -> Lookup
     private let lookUpToken: @Sendable (String) -> TokenLogin?
@@ -108,12 +116,16 @@ public struct ScramServer: SaslServer {
                 throw ScramMessageError("there is no such delegation token, or it has expired")
             }
             usesDelegationToken = true
+            basis = .delegationToken(id: message.user)
             formerTokenOwner = token.formerOwner
             return exchange(message, token.credential, isKnown: true, token)
         }
         let found = lookUp(message.user)
         var isKnown = false
-        if case .found = found { isKnown = true }
+        if case .found(let credential) = found {
+            isKnown = true
+            basis = .password(user: message.user, mechanism, storedKey: credential.storedKey)
+        }
         return exchange(message, found.credential, isKnown: isKnown, nil)
     }
 

@@ -79,6 +79,7 @@ public struct BrokerConfiguration: Sendable {
         requestElementCount = settings[BrokerSettings.requestElements]
         fetchByteCount = settings[BrokerSettings.fetchMaximumBytes]
         fetchSessionSlots = settings[BrokerSettings.fetchSessionSlots]
+        try checkNodePrincipals()
     }
 
     private static func journalPath(_ settings: SettingValues) throws(SettingErrors) -> String? {

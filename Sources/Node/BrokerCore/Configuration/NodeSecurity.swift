@@ -22,8 +22,6 @@ public struct NodeSecurity: Sendable {
     package let unusedOptions: [String: String]
     /// Faults with which the node starts, although logins will fail; each as a sentence.
     public let mistakes: [String]
-    /// Where the settings let more clients in than they would in Kafka; each as a sentence.
-    public let notes: [String]
     /// For connections to controllers; nil for plain text.
     public var controllerTLS: TLSKeys? { tls.controllers }
 
@@ -65,7 +63,14 @@ public struct NodeSecurity: Sendable {
         var tlsReader = NodeTLSReader(settings: settings)
         tlsReader.read(plan, controllerName: controllerName)
         tls = tlsReader.result
-        (unusedOptions, mistakes, notes) = (reader.unusedOptions, reader.mistakes, reader.notes)
+        unusedOptions = reader.unusedOptions
+        // Listeners without SASL inherit a key set that may be meant for another listener or node.
+        let takesNoTokens = tokens.isEmpty && plan.roles.contains(.broker)
+        mistakes = takesNoTokens ? reader.tokenGaps.map { "HTTP takes no tokens: \($0)" } : []
+        if !isAlone {
+            reader.checkOffer(of: brokers, on: plan.interBroker ?? "")
+            reader.checkOffer(of: controllers, on: controllerName)
+        }
         let errors = reader.errors + tlsReader.errors
         if !errors.isEmpty { throw SettingErrors(errors: errors) }
     }
@@ -82,14 +87,17 @@ struct NodeSecurityReader {
     let settings: SettingValues
     var errors: [SettingError] = []
     var unusedOptions: [String: String] = [:]
-    var mistakes: [String] = []
-    var notes: [String] = []
+    /// Why listeners without SASL take no tokens, although they have a key set.
+    var tokenGaps: [String] = []
 
     private static let served = LoginMechanism.allCases.map(\.name).joined(separator: ", ")
 
     mutating func listener(_ name: String) -> SaslListener {
         var mechanisms: [LoginMechanism] = []
-        for word in settings.read(BrokerSettings.saslMechanisms, listener: name) {
+        let words: [String] =
+            impliesKerberos(name)
+            ? [LoginMechanism.kerberos.name] : settings.read(BrokerSettings.saslMechanisms, listener: name)
+        for word in words {
             if let mechanism = LoginMechanism(name: word) {
                 if !mechanisms.contains(mechanism) { mechanisms.append(mechanism) }
             } else {
@@ -122,11 +130,7 @@ struct NodeSecurityReader {
             }
         }
         let tokens = mechanisms.contains(.bearer) ? tokens(name, isRequired: true) : nil
-        let kerberos = mechanisms.contains(.kerberos) ? acceptor(name) : impliedAcceptor(name)
-        if kerberos != nil, !mechanisms.contains(.kerberos) {
-            mechanisms.insert(.kerberos, at: 0)
-            notes.append(BrokerSettings.passwordsBesideKerberos(listener: name))
-        }
+        let kerberos = mechanisms.contains(.kerberos) ? acceptor(name) : nil
         var milliseconds: [LoginMechanism: Int64] = [:]
         for mechanism in mechanisms {
             milliseconds[mechanism] = settings.read(

@@ -35,34 +35,36 @@ extension NodeSecurityReader {
         if !errors.contains(.conflict(text)) { errors.append(.conflict(text)) }
     }
 
-    /// What checks the tickets of a listener's clients. A fault of its keytab is an error, but gives one all
-    /// the same.
+    /// What checks the tickets of a listener's clients; nil after an error.
     mutating func acceptor(_ listener: String) -> KerberosAcceptor? {
         guard let options = kerberosOptions(listener) else { return nil }
-        var acceptor: KerberosAcceptor?
         do {
-            acceptor = try KerberosAcceptor(
+            let acceptor = try KerberosAcceptor(
                 options, try KerberosNameRules(read(BrokerSettings.kerberosNameRules, listener)))
-            try acceptor?.keytab.check()
+            try acceptor.keytab.check()
+            return acceptor
         } catch {
             let setting =
                 error is KerberosError
                 ? Self.setting(listener, .kerberos) : BrokerSettings.kerberosNameRules.name
             report("\(setting) cannot be used: \(error)")
+            return nil
         }
-        return acceptor
     }
 
-    /// The same for a listener whose mechanisms are not set. GSSAPI is Kafka's default, so a JAAS entry is
-    /// enough to ask for it. Earlier releases ignored that entry, so its faults do not stop the node.
-    mutating func impliedAcceptor(_ listener: String) -> KerberosAcceptor? {
-        guard hasKerberosEntry(listener), !settings.isSet(BrokerSettings.saslMechanisms),
-            settings.own(BrokerSettings.saslMechanisms, listener: listener) == nil
-        else { return nil }
-        var trial = NodeSecurityReader(settings: settings)
-        let found = trial.acceptor(listener)
-        mistakes += trial.errors.map { "logins with Kerberos fail on listener \(listener): \($0)" }
-        return found
+    /// Whether a listener offers only GSSAPI although no setting names its mechanisms. That is Kafka's
+    /// default, so a JAAS entry is enough to ask for it.
+    func impliesKerberos(_ listener: String) -> Bool {
+        hasKerberosEntry(listener) && !settings.isSet(BrokerSettings.saslMechanisms)
+            && settings.own(BrokerSettings.saslMechanisms, listener: listener) == nil
+    }
+
+    /// Reports a login of this node that the listener of other nodes would refuse for that reason.
+    mutating func checkOffer(of login: SaslLogin?, on listener: String) {
+        guard let login, login.kerberos == nil, impliesKerberos(listener) else { return }
+        report(
+            "listener \(listener) takes only Kerberos, but nodes log in there with \(login.mechanismName); name"
+                + " its mechanisms in \(BrokerSettings.saslMechanisms.name)")
     }
 
     /// How this node authenticates with Kerberos at the listeners of this name.

@@ -26,8 +26,13 @@ extension NodeSecurityReader {
             return nil
         }
         var rules = TokenRules()
-        rules.audiences = read(BrokerSettings.tokenAudiences, listener) ?? []
-        rules.issuer = read(BrokerSettings.tokenIssuer, listener)
+        rules.audiences = read(BrokerSettings.tokenAudiences, listener).flatMap { $0.isEmpty ? nil : $0 }
+        rules.issuer = read(BrokerSettings.tokenIssuer, listener).flatMap { $0.isEmpty ? nil : $0 }
+        let gaps = uncheckedClaims(rules, listener).map { StrimziOptions.explaining($0, options) }
+        guard gaps.isEmpty else {
+            if isRequired { errors += gaps.map { .conflict($0) } } else { tokenGaps += gaps }
+            return nil
+        }
         rules.skewMilliseconds = Int64(read(BrokerSettings.tokenSkewSeconds, listener)) * 1000
         rules.subjectClaim = read(BrokerSettings.tokenSubjectClaim, listener)
         rules.scopeClaim = read(BrokerSettings.tokenScopeClaim, listener)
@@ -43,6 +48,25 @@ extension NodeSecurityReader {
         } catch {
             errors.append(.conflict("\(BrokerSettings.tokenKeys.name) is \(address): \(error)"))
             return nil
+        }
+    }
+
+    /// A sentence for each claim that is neither checked nor waived. A provider may sign the tokens of all
+    /// its tenants and applications with the same keys.
+    private func uncheckedClaims(_ rules: TokenRules, _ listener: String) -> [String] {
+        let claims: [(noun: String, isChecked: Bool, setting: String, waiver: BrokerSetting<Bool>)] = [
+            (
+                "issuer", rules.issuer != nil, BrokerSettings.tokenIssuer.name,
+                BrokerSettings.allowsAnyTokenIssuer
+            ),
+            (
+                "audience", rules.audiences != nil, BrokerSettings.tokenAudiences.name,
+                BrokerSettings.allowsAnyTokenAudience
+            ),
+        ]
+        return claims.filter { !$0.isChecked && !read($0.waiver, listener) }.map {
+            "listener \(listener) has a key set for tokens and expects no \($0.noun); set \($0.setting), or"
+                + " accept any with \($0.waiver.name)=true"
         }
     }
 

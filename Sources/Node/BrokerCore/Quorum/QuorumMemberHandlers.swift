@@ -1,8 +1,10 @@
 internal import Base
+internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
 internal import RaftController
 internal import RecordFormat
+internal import Security
 
 /// Requests between members of the metadata quorum (KIP-595, KIP-630, KIP-996).
 package enum QuorumMemberHandlers {
@@ -31,12 +33,22 @@ package enum QuorumMemberHandlers {
                 || request.topics[0].name == MetadataLog.topic)
     }
 
-    /// Closes the connection, unless its listener serves the quorum. A node would take any error code for a
-    /// statement about the quorum.
+    /// Closes the connection, unless its listener serves the quorum and its caller is a node. A node would
+    /// take any error code for a statement about the quorum.
     /// - Returns: whether the request is to be answered.
     package static func admits(_ context: RequestContext) -> Bool {
-        if context.core.configuration.servesQuorum(on: context.listener) { return true }
-        let reason = "only the listeners in controller.listener.names serve the metadata log and its quorum"
+        let (configuration, caller) = (context.core.configuration, context.caller)
+        let reason: String
+        if !configuration.servesQuorum(on: context.listener) {
+            reason = "only the listeners in controller.listener.names serve the metadata log and its quorum"
+        } else if configuration.isNode(caller, on: context.listener, context.core.metadata.accessControl.list)
+        {
+            return true
+        } else {
+            reason =
+                "only nodes may use the metadata log and its quorum; if \(caller.principal) is a node, add it to"
+                + " super.users"
+        }
         context.logRefusal("request refused, connection closed", .warn) {
             [LogField("listener", context.listener), LogField("reason", reason)]
         }

@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RaftController
 internal import Security
@@ -160,6 +161,12 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
         // Produce requests and small fetches are too frequent to be timed.
         if api.key == .produce || api.key == .fetch && frame.byteCount <= Self.untimedByteCount {
             return forwardOrServe(api, frame, parsed, context)
+        }
+        // A new token would outlast the grace period of a revoked login.
+        if api.key == .createDelegationToken,
+            RevokedLogins.isRevoked(state, in: core.metadata.credentials, core)
+        {
+            return refuse(ticket, parsed.header, RevokedLogins.reason)
         }
         core.lane.attribute(to: "\(parsed.header.name) from \(ticket.connection.peer)") {
             forwardOrServe(api, frame, parsed, context)

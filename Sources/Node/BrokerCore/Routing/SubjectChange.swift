@@ -17,7 +17,10 @@ struct SubjectChange: Sendable {
     /// Nil if subjects do not matter at the listener, or may change freely.
     init?(listener: String, _ configuration: BrokerConfiguration) {
         let settings = configuration.settings
-        guard let policy = configuration.accessPolicy, configuration.security.listeners[listener] == nil,
+        let policy: AccessPolicy? =
+            configuration.needsNodeSubjects(on: listener)
+            ? AccessPolicy(superUsers: configuration.superUsers) : configuration.accessPolicy
+        guard let policy, configuration.security.listeners[listener] == nil,
             !settings[BrokerSettings.allowsSubjectChanges],
             let mapping = try? PrincipalMapping(settings.principalRules(listener: listener))
         else { return nil }

@@ -7,7 +7,8 @@ extension BrokerSettings {
     public static let superUsers = BrokerSetting<String>(
         "super.users", default: "",
         meaning: "principals that may do everything, separated by semicolons, such as"
-            + " `User:admin;User:broker`; must include the principal of the brokers")
+            + " `User:admin;User:broker`; must include the principal of the brokers. Without an"
+            + " authorizer, they may [read the metadata log](security.md#access-to-the-metadata-log)")
     public static let allowsEveryoneWithoutEntries = BrokerSetting<LenientFlag>(
         "allow.everyone.if.no.acl.found", default: LenientFlag(false),
         meaning: "whether a resource without any access control entry is open to all clients")

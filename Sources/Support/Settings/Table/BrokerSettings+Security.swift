@@ -3,7 +3,8 @@ extension BrokerSettings {
     public static let saslMechanisms = BrokerSetting<[String]>(
         "sasl.enabled.mechanisms", default: ["SCRAM-SHA-256", "SCRAM-SHA-512"],
         meaning: "the mechanisms that SASL listeners offer, out of PLAIN, SCRAM-SHA-256,"
-            + " SCRAM-SHA-512, OAUTHBEARER and GSSAPI")
+            + " SCRAM-SHA-512, OAUTHBEARER and GSSAPI; if not set, a listener with a JAAS entry for"
+            + " GSSAPI offers only that")
     public static let saslReceiveMaximumBytes = BrokerSetting<Int>(
         "sasl.server.max.receive.size", default: 512 << 10, .atLeast(1024), .bytes,
         meaning: "the maximum size in bytes of a request before its connection has authenticated;"
@@ -28,13 +29,6 @@ extension BrokerSettings {
     public static let controllerMechanism = BrokerSetting<String>(
         "sasl.mechanism.controller.protocol", default: "SCRAM-SHA-256",
         meaning: "the SASL mechanism with which this node authenticates to controllers")
-
-    /// Says how a listener differs from Kafka's if no setting names its mechanisms, and how to close it.
-    public static func passwordsBesideKerberos(listener: String) -> String {
-        "listener \(listener) takes only Kerberos in Kafka, but dmq also takes the passwords of SCRAM"
-            + " there; to refuse them, set "
-            + "\(ListenerSetting.name(saslMechanisms.name, listener: listener))=GSSAPI"
-    }
 
     static let security = SettingFamily(
         title: "Authentication",

@@ -6,11 +6,17 @@ extension BrokerSettings {
             + " tokens: `file:///PATH` or an http(s) URL")
     public static let tokenAudiences = BrokerSetting<[String]?>(
         "sasl.oauthbearer.expected.audience", default: nil,
-        meaning: "the accepted audiences: a token's `aud` claim must contain one of them; if not"
-            + " set, tokens must have no audience")
+        meaning: "the accepted audiences: a token's `aud` claim must contain one of them; required"
+            + " with a key set")
     public static let tokenIssuer = BrokerSetting<String?>(
         "sasl.oauthbearer.expected.issuer", default: nil,
-        meaning: "the required `iss` claim of tokens; if not set, the claim is not checked")
+        meaning: "the required `iss` claim of tokens; required with a key set")
+    public static let allowsAnyTokenAudience = BrokerSetting<Bool>(
+        "sasl.oauthbearer.allow.unverified.audience", default: false,
+        meaning: "whether tokens for any audience are accepted if no audience is expected")
+    public static let allowsAnyTokenIssuer = BrokerSetting<Bool>(
+        "sasl.oauthbearer.allow.unverified.issuer", default: false,
+        meaning: "whether tokens of any issuer that uses the key set are accepted if no issuer is expected")
     public static let tokenSkewSeconds = BrokerSetting<Int>(
         "sasl.oauthbearer.clock.skew.seconds", default: 30, .atLeast(0), .seconds,
         meaning: "seconds by which the issuer's clock may differ from the node's when the times in"
@@ -50,6 +56,7 @@ extension BrokerSettings {
             """,
         settings: [
             tokenKeys.descriptor, tokenAudiences.descriptor, tokenIssuer.descriptor,
+            allowsAnyTokenAudience.descriptor, allowsAnyTokenIssuer.descriptor,
             tokenSkewSeconds.descriptor, tokenSubjectClaim.descriptor, tokenScopeClaim.descriptor,
             tokenKeysRefreshMilliseconds.descriptor, tokenKeysPauseMilliseconds.descriptor,
             tokenKeysLongestPauseMilliseconds.descriptor, tokenEndpoint.descriptor,

@@ -48,6 +48,8 @@ final class ConnectionAuthentication {
     private(set) var formerPrincipal: Principal?
     /// Whether the last login was with a delegation token.
     private(set) var usesDelegationToken = false
+    /// The stored password or token of the last login, or of the one under way; see `RevokedLogins`.
+    private(set) var basis: ScramServer.Basis?
     /// When the session has to be renewed, in nanoseconds of the monotonic clock.
     private var sessionEnd = UInt64.max
     private var renewedAt: UInt64?
@@ -155,7 +157,9 @@ final class ConnectionAuthentication {
         let isRenewal = principal != nil
         do throws(SaslFailure) {
             switch try server?.respond(to: token) {
-            case .challenge(let challenge): return (challenge, nil)
+            case .challenge(let challenge):
+                basis = (server as? ScramServer)?.basis
+                return (challenge, nil)
             case .success(let token, let found, let lifetime):
                 if let principal, principal != found {
                     throw SaslFailure(
