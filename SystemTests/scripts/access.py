@@ -21,7 +21,7 @@ def make_certificates(program, directory):
     os.environ["DMQ_CONFIG"] = f"{directory}/client.properties"
     return [
         "ssl.client.auth=required", f"ssl.keystore.location={directory}/node.pem",
-        f"ssl.truststore.location={directory}/ca.pem"]
+        f"ssl.truststore.location={directory}/ca.pem", "super.users=User:CN=127.0.0.1"]
 
 
 def librdkafka(bootstrap):

@@ -233,7 +233,7 @@ def cluster(issuer, broker, directory):
     for one in nodes.brokers:
         settings = secured(issuer, one) + [
             "sasl.mechanism.inter.broker.protocol=OAUTHBEARER", "sasl.mechanism.controller.protocol=OAUTHBEARER",
-            f"sasl.oauthbearer.token.endpoint.url={issuer.url}/token",
+            f"sasl.oauthbearer.token.endpoint.url={issuer.url}/token", "super.users=User:service",
             f'listener.name.clients.oauthbearer.sasl.jaas.config={MODULE} clientId="{CLIENT[0]}"'
             f' clientSecret="{CLIENT[1]}";']
         one.settings = by_name(settings)

@@ -311,14 +311,27 @@ def test_a_jaas_file_is_read_as_java_reads_it(system, realm, monkeypatch):
         assert present(SimpleNamespace(bootstrap=broker.address), first_token(SERVICE)) == ""
 
 
-def test_the_check_says_that_a_listener_for_kerberos_takes_passwords(system, realm):
-    login = {"listener.name.clients.gssapi.sasl.jaas.config": entry(SERVICE, realm.add(SERVICE))}
-    options = [f"--set={key}={value}" for key, value in (listener("SASL_PLAINTEXT") | login).items()]
-    command = [system.dmq, "server", "--check", "--data-dir", system.new_path("data"), *options]
-    remedy = "listener.name.clients.sasl.enabled.mechanisms=GSSAPI"
-    checked = system.run(*command)
-    assert checked.status == 0 and f"SCRAM there; to refuse them, set {remedy}" in checked.output
-    assert "SCRAM there" not in system.run(*command, "--set", remedy).output
+def test_a_listener_for_kerberos_takes_no_passwords_unless_a_setting_names_them(system, realm):
+    settings = listener("SASL_PLAINTEXT") | {
+        "listener.name.clients.gssapi.sasl.jaas.config": entry(SERVICE, realm.add(SERVICE))
+    }
+
+    def offers_scram(broker):
+        with connect(broker.address) as peer:
+            answer = choose_mechanism(peer, "SCRAM-SHA-256")
+        assert b"GSSAPI" in answer
+        return answer[:2] == b"\0\0"
+
+    assert not offers_scram(system.broker(settings))
+    assert offers_scram(system.broker(settings | {"sasl.enabled.mechanisms": "GSSAPI,SCRAM-SHA-256"}))
+
+    settings |= {
+        "listener.name.clients.scram-sha-256.sasl.jaas.config": 'M required username="node" password="a";',
+        "controller.quorum.voters": "1@localhost:1,2@localhost:2",
+    }
+    options = [f"--set={key}={value}" for key, value in settings.items()]
+    checked = system.run(system.dmq, "server", "--check", "--data-dir", system.new_path("data"), *options)
+    assert checked.status == 1 and "takes only Kerberos, but nodes log in there with SCRAM" in checked.output
 
 
 def test_settings_that_cannot_work_stop_the_start(system, realm):
@@ -343,13 +356,9 @@ def test_settings_that_cannot_work_stop_the_start(system, realm):
             "sasl.kerberos.principal.to.local.rules": "RULE:[1:$1",
         },
     }.items():
-        refused = check(settings | {"sasl.enabled.mechanisms": "GSSAPI"})
-        assert refused.status == 1 and words in refused.output
-        # Earlier releases started with such an entry, and offered SCRAM.
-        implied = check(settings)
-        assert implied.status == 1 and words in implied.output and "starts all the same" in implied.output
-    broker = system.broker(listener("SASL_PLAINTEXT") | {key: entry(SERVICE, damaged)})
-    assert "logins with Kerberos fail on listener CLIENTS" in broker.log.read_text()
+        for mechanisms in ({"sasl.enabled.mechanisms": "GSSAPI"}, {}):
+            refused = check(settings | mechanisms)
+            assert refused.status == 1 and words in refused.output and "does not start" in refused.output
 
 
 def test_commands_take_their_login_from_kafka_opts(system, realm, node, monkeypatch):

@@ -9,8 +9,8 @@ import subprocess
 import pytest
 
 from clusters import http
-from harness import AUTHORIZER, BROKER_SECONDS, ROOT
-from scripts.frames import request, text_field
+from harness import AUTHORIZER, BROKER_SECONDS, ROOT, SECURED_NODES, listener, stores
+from scripts.frames import choose_mechanism, connect, request, request_on, send_token, text_field
 from scripts.ports import free_port
 from scripts.waiting import eventually
 
@@ -180,11 +180,52 @@ def test_a_running_node_shows_no_secret(system):
     expect_no_secret(log.read_text())
 
 
-def response(address, key, version, body):
-    try:
-        return request(address, key, version, body)
-    except (struct.error, ConnectionError):
-        return None
+PARTITION = b"\2" + struct.pack(">iiqiqi", 0, 1, 0, 0, -1, 1 << 20) + b"\0"
+LIMITS = struct.pack(">iiiibii", 99, 0, 0, 1 << 20, 0, 0, -1)
+FETCH = (1, 12, b"\0" + LIMITS + b"\2\x13__cluster_metadata" + PARTITION + b"\0\1\1\0")
+NO_TOPICS = struct.pack(">hi", -1, 0)
+# Fetch, Vote, BeginQuorumEpoch, EndQuorumEpoch, FetchSnapshot and UpdateRaftVoter.
+QUORUM_REQUESTS = [
+    FETCH,
+    (52, 0, b"\0\0\1\0"),
+    (53, 0, NO_TOPICS),
+    (54, 0, NO_TOPICS),
+    (59, 0, b"\0" + struct.pack(">ii", 99, 1) + b"\1\0"),
+    (82, 0, b"\0\0" + bytes(24) + b"\1" + bytes(6)),
+]
+
+
+def response(address, key, version, body, user=None):
+    """None if the node closes the connection."""
+    with connect(address) as peer:
+        if user:
+            choose_mechanism(peer, "PLAIN")
+            assert send_token(peer, f"\0{user}\0secret".encode())[:2] == b"\0\0"
+        try:
+            return request_on(peer, key, version, body)
+        except (struct.error, ConnectionError):
+            return None
+
+
+@pytest.mark.parametrize("access", [{}, AUTHORIZER | {"allow.everyone.if.no.acl.found": "true"}])
+def test_only_nodes_and_super_users_read_the_metadata_log_on_a_shared_port(system, access):
+    clients, other = (f"127.0.0.1:{free_port()}" for _ in range(2))
+    listeners = {"listeners": f"CLIENTS://{clients},OTHER://{other}", "inter.broker.listener.name": "CLIENTS"}
+    system.broker(SECURED_NODES | listeners | access | {"super.users": "User:admin"})
+    run(system, "topic", "create", "marker", "-b", other)
+    for user in ("node", "admin"):
+        assert b"marker" in response(clients, *FETCH, user)
+    for asked in QUORUM_REQUESTS:
+        assert response(clients, *asked, "bob") is None, asked
+        assert response(other, *asked) is None, asked
+
+
+def test_nodes_with_certificates_on_the_port_of_clients_must_be_named(system, certificates):
+    shared = {"listeners": "SSL://127.0.0.1:1", "controller.quorum.voters": "1@127.0.0.1:1,2@127.0.0.1:2"}
+    settings = shared | stores(certificates) | {"ssl.client.auth": "required"}
+    options = [f"--set={key}={value}" for key, value in settings.items()]
+    assert "add the principals of all nodes to super.users" in check(system, *options)
+    assert "the settings are valid" in check(system, *options, "--set=super.users=User:CN=127.0.0.1")
 
 
 def test_only_the_listener_of_controllers_serves_the_metadata_log_and_the_quorum(system):
@@ -197,14 +238,8 @@ def test_only_the_listener_of_controllers_serves_the_metadata_log_and_the_quorum
         }
     )
     run(system, "topic", "create", "marker", "-b", broker.address)
-    partition = b"\2" + struct.pack(">iiqiqi", 0, 1, 0, 0, -1, 1 << 20) + b"\0"
-    limits = struct.pack(">iiiibii", 99, 0, 0, 1 << 20, 0, 0, -1)
-    fetch = (1, 12, b"\0" + limits + b"\2\x13__cluster_metadata" + partition + b"\0\1\1\0")
-    assert b"marker" in response(controllers, *fetch)
-    no_topics = struct.pack(">hi", -1, 0)
-    vote, snapshot = (52, 0, b"\0\0\1\0"), (59, 0, b"\0" + struct.pack(">ii", 99, 1) + b"\1\0")
-    new_address = (82, 0, b"\0\0" + bytes(24) + b"\1" + bytes(6))
-    for asked in (fetch, vote, (53, 0, no_topics), (54, 0, no_topics), snapshot, new_address):
+    assert b"marker" in response(controllers, *FETCH)
+    for asked in QUORUM_REQUESTS:
         assert response(controllers, *asked), asked
         assert response(broker.address, *asked) is None, asked
     assert "only the listeners in controller.listener.names" in broker.log.read_text()
@@ -215,7 +250,7 @@ def test_the_check_names_the_listeners_that_serve_the_metadata_log(system):
     def is_told(settings):
         output = check(system, *(f"--set={key}={value}" for key, value in settings.items()))
         assert "the settings are valid" in output
-        return "every client of listener PLAINTEXT can read the metadata log" in output
+        return "can read the metadata log" in output
 
     apart = {"listeners": "PLAINTEXT://:9092,CONTROLLER://:9093", "controller.listener.names": "CONTROLLER"}
     assert is_told({})
@@ -223,3 +258,4 @@ def test_the_check_names_the_listeners_that_serve_the_metadata_log(system):
     assert is_told(apart | {"controller.quorum.voters": "1@localhost:9092"})
     assert not is_told(AUTHORIZER)
     assert not is_told(apart)
+    assert not is_told(listener("SASL_PLAINTEXT"))

@@ -148,7 +148,7 @@ def test_a_user_with_read_sees_the_topic_and_its_records_and_changes_nothing(sys
         assert f"User:bob lacks the permission {permission}" in message
     bob.post("metadata/topics/t/partitions", {"numPartitions": 2}, 403)
 
-    for wrong in ({"principal": "bob"}, {"host": "name"}, {"operation": "Any"}, {"resourceName": None}):
+    for wrong in ({"principal": 1}, {"host": "name"}, {"operation": "Any"}, {"resourceName": None}):
         admin.post("acls", {**entry, **wrong}, 400)
     admin.post("acls/delete", entry)
     admin.post("acls/delete", entry, 404)

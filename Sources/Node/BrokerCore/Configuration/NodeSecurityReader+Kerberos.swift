@@ -63,8 +63,8 @@ extension NodeSecurityReader {
     mutating func checkOffer(of login: SaslLogin?, on listener: String) {
         guard let login, login.kerberos == nil, impliesKerberos(listener) else { return }
         report(
-            "listener \(listener) takes only Kerberos, but nodes log in there with \(login.mechanismName); name"
-                + " its mechanisms in \(BrokerSettings.saslMechanisms.name)")
+            "listener \(listener) takes only Kerberos, but nodes log in there with \(login.mechanismName);"
+                + " name its mechanisms in \(BrokerSettings.saslMechanisms.name)")
     }
 
     /// How this node authenticates with Kerberos at the listeners of this name.
