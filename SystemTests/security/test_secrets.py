@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from clusters import http
-from harness import AUTHORIZER, BROKER_SECONDS, ROOT, SECURED_NODES, listener, stores
+from harness import AUTHORIZER, BROKER_SECONDS, ROOT, SECURED_NODES, listener, make_certificates, stores
 from scripts.frames import choose_mechanism, connect, request, request_on, send_token, text_field
 from scripts.ports import free_port
 from scripts.waiting import eventually
@@ -207,7 +207,7 @@ def response(address, key, version, body, user=None):
             return None
 
 
-@pytest.mark.parametrize("access", [{}, AUTHORIZER | {"allow.everyone.if.no.acl.found": "true"}])
+@pytest.mark.parametrize("access", [{"authorizer.class.name": ""}, {"allow.everyone.if.no.acl.found": "true"}])
 def test_only_nodes_and_super_users_read_the_metadata_log_on_a_shared_port(system, access):
     clients, other = (f"127.0.0.1:{free_port()}" for _ in range(2))
     listeners = {"listeners": f"CLIENTS://{clients},OTHER://{other}", "inter.broker.listener.name": "CLIENTS"}
@@ -220,7 +220,9 @@ def test_only_nodes_and_super_users_read_the_metadata_log_on_a_shared_port(syste
         assert response(other, *asked) is None, asked
 
 
-def test_nodes_with_certificates_on_the_port_of_clients_must_be_named(system, certificates):
+def test_nodes_with_certificates_on_the_port_of_clients_must_be_named(system):
+    certificates = system.new_path("certificates")
+    make_certificates(system, certificates)
     shared = {"listeners": "SSL://127.0.0.1:1", "controller.quorum.voters": "1@127.0.0.1:1,2@127.0.0.1:2"}
     settings = shared | stores(certificates) | {"ssl.client.auth": "required"}
     options = [f"--set={key}={value}" for key, value in settings.items()]

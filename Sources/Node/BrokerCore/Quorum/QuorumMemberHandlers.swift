@@ -46,8 +46,8 @@ package enum QuorumMemberHandlers {
             return true
         } else {
             reason =
-                "only nodes may use the metadata log and its quorum; if \(caller.principal) is a node, add it to"
-                + " super.users"
+                "only nodes may use the metadata log and its quorum; if \(caller.principal) is a node,"
+                + " add it to super.users"
         }
         context.logRefusal("request refused, connection closed", .warn) {
             [LogField("listener", context.listener), LogField("reason", reason)]
