@@ -207,7 +207,9 @@ def response(address, key, version, body, user=None):
             return None
 
 
-@pytest.mark.parametrize("access", [{"authorizer.class.name": ""}, {"allow.everyone.if.no.acl.found": "true"}])
+@pytest.mark.parametrize(
+    "access", [{"authorizer.class.name": ""}, {"allow.everyone.if.no.acl.found": "true"}]
+)
 def test_only_nodes_and_super_users_read_the_metadata_log_on_a_shared_port(system, access):
     clients, other = (f"127.0.0.1:{free_port()}" for _ in range(2))
     listeners = {"listeners": f"CLIENTS://{clients},OTHER://{other}", "inter.broker.listener.name": "CLIENTS"}
