@@ -228,7 +228,8 @@ def test_nodes_with_certificates_on_the_port_of_clients_must_be_named(system):
     shared = {"listeners": "SSL://127.0.0.1:1", "controller.quorum.voters": "1@127.0.0.1:1,2@127.0.0.1:2"}
     settings = shared | stores(certificates) | {"ssl.client.auth": "required"}
     options = [f"--set={key}={value}" for key, value in settings.items()]
-    assert "add the principals of all nodes to super.users" in check(system, *options)
+    for others in ([], ["--set=super.users=User:admin"]):
+        assert "add the principals of all nodes to super.users" in check(system, *options, *others)
     assert "the settings are valid" in check(system, *options, "--set=super.users=User:CN=127.0.0.1")
 
 

@@ -1,5 +1,6 @@
 internal import Security
 internal import Settings
+@_spi(Broker) internal import SystemIO
 
 /// Access to the metadata log, which has the keys of SCRAM and the passwords of mirrors and keystores.
 extension BrokerConfiguration {
@@ -45,12 +46,21 @@ extension BrokerConfiguration {
     func checkNodePrincipals() throws(SettingErrors) {
         let name = controllerListenerName
         let hasOtherLogin = sharesQuorum(on: name) && security.controllers.map { $0.user == nil } == true
-        guard superUsers.isEmpty, hasOtherLogin || needsNodeSubjects(on: name) else { return }
+        let lacksSubject = needsNodeSubjects(on: name) && !hasSuperUserSubject(on: name)
+        guard hasOtherLogin && superUsers.isEmpty || lacksSubject else { return }
         throw SettingErrors(errors: [
             .conflict(
                 "nodes and clients share listener \(name), and only nodes may read the metadata log; add the"
                     + " principals of all nodes to \(BrokerSettings.superUsers.name)")
         ])
+    }
+
+    /// Whether the certificate with which this node connects to controllers is that of a super user.
+    private func hasSuperUserSubject(on name: String) -> Bool {
+        guard let subject = security.controllerTLS?.current.keystoreSubject,
+            let own = security.tls.listeners[name]?.principals.principals(for: subject)
+        else { return false }
+        return AccessPolicy(superUsers: superUsers).isSuperUser(own.current, former: own.former)
     }
 
     /// Whether other nodes use the quorum at a listener of clients, and no authorizer tells them apart.
