@@ -10,7 +10,7 @@ internal import TextFormats
 struct ApplyCommand {
     static let command = Subcommand(description: description) { try await run($0) }
 
-    /// The exit status of a dry run that has found differences.
+    /// The exit status if the cluster differs from the files in the end.
     private static let differs: Int32 = 3
     /// A file may have thousands of similar notes or mistakes.
     private static let messageLimit = 20
@@ -25,8 +25,11 @@ struct ApplyCommand {
             CommandOption("dry-run", .flag, summary: "only show the plan; status 3 if it has changes"),
             CommandOption(
                 "prune", .text, placeholder: "PREFIX", repeats: true,
-                summary: "delete what the file does not have, if its name begins so"),
+                summary: "delete what starts with PREFIX and is not in the files; '*' for the whole cluster"),
             CommandOption("only-create", .flag, summary: "leave all that exists as it is"),
+            CommandOption(
+                "remember", .text, placeholder: "FILE",
+                summary: "with --only-create: skip the definitions recorded in FILE, and record the others"),
             CommandOption("reset-passwords", .flag, summary: "set passwords without comparing them"),
             CommandOption(
                 "secrets", .text, placeholder: "FOLDER",
@@ -37,7 +40,8 @@ struct ApplyCommand {
                 summary: "connect to this broker there, and not at its advertised address"),
             Confirmation.option,
         ],
-        arguments: CommandArguments("FILE", count: 0...10_000, "files or folders; - for the standard input"),
+        arguments: CommandArguments(
+            "FILE", count: 0...10_000, "files, or folders with their subfolders; - for the standard input"),
         examples: [
             CommandExample("dmq apply --export > cluster.yaml", "writes a file to begin with"),
             CommandExample("dmq apply cluster.yaml --dry-run", "shows what would change"),
@@ -45,8 +49,8 @@ struct ApplyCommand {
         ],
         notes: [
             "docs/reference/apply.md has the form. Strimzi's KafkaTopic and KafkaUser work too.",
-            "Exit status: 0 the cluster matches, 1 failure, 2 wrong usage or a malformed file, 3 a dry "
-                + "run has found differences.",
+            "Exit status: 0 the cluster matches, 1 failure, 2 wrong usage or a malformed file, 3 the "
+                + "cluster still differs.",
         ])
 
     let command: ParsedCommand
@@ -59,23 +63,28 @@ struct ApplyCommand {
         var options = try options(command)
         let choice = try ClientOptions.cluster(command)
         if command.flag("export") { return try await withClient(command, choice, export) }
-        let file: ClusterFile
+        let recordPath = command.textIfGiven("remember")
+        var record = try recordPath.map { try AppliedRecord(path: $0) }
+        var file: ClusterFile
         let secrets: Secrets
         do {
             let sources = try FileReader.sources(at: command.arguments)
             file = try FileReader.read(sources, secretsFolder: command.textIfGiven("secrets"))
-            secrets = try Secrets(of: file)
+            record?.takeNewDefinitions(of: &file)
+            secrets = try Secrets(of: file, needsFiles: !options.isDryRun)
         } catch {
             Terminal.complain("\(error)")
             return CommandLineError.exitStatus
         }
-        return try await withClient(command, choice) { client in
+        let status = try await withClient(command, choice) { client in
             let isAnonymous = client.configuration.login == nil && client.configuration.tls == nil
             let user = client.configuration.login == nil ? nil : choice.properties.userName
             options.caller = isAnonymous ? Principal.anonymous.name : user
             return try await ApplyCommand(command: command, client: client, file: file, options: options).run(
                 secrets)
         }
+        if status == 0, !options.isDryRun, let recordPath { try record?.write(to: recordPath) }
+        return status
     }
 
     private static func options(_ command: ParsedCommand) throws(CommandLineError) -> PlanOptions {
@@ -88,16 +97,22 @@ struct ApplyCommand {
             throw .badValue(
                 option: "an option beside --\(flag)", value: "--\(other)", reason: "leave one out")
         }
+        if let path = command.textIfGiven("remember"), !command.flag("only-create") {
+            throw .badValue(option: "--remember", value: path, reason: "it needs --only-create")
+        }
         if command.flag("export"), let path = command.arguments.first {
             throw .badValue(
                 option: "an argument of --export", value: path, reason: "redirect the output with >")
         }
         if !command.flag("export"), command.arguments.isEmpty { throw .tooFewArguments(expected: "FILE") }
         var options = PlanOptions()
-        options.prefixes = command.texts("prune")
-        if options.prefixes.contains(where: \.isEmpty) {
-            throw .badValue(option: "--prune", value: "", reason: "an empty prefix would match everything")
+        if command.texts("prune").contains(where: \.isEmpty) {
+            throw .badValue(
+                option: "--prune", value: "",
+                reason: "an empty prefix is refused; '*' selects the whole cluster")
         }
+        options.prefixes = command.texts("prune").map { $0.hasSuffix("*") ? String($0.dropLast()) : $0 }
+        options.isDryRun = command.isDryRun
         (options.onlyCreates, options.resetsSecrets) = (
             command.flag("only-create"), command.flag("reset-passwords")
         )
@@ -139,6 +154,7 @@ struct ApplyCommand {
         if !options.onlyCreates { try await secrets.compare(with: state, client.configuration) }
         let plan = Planner.plan(file, state, secrets, options)
         Self.complain(file.notes + plan.notes)
+        Self.complain(plan.differences)
         let check = PlanCheck(plan: plan, command: command, client: client)
         let problems = plan.problems.isEmpty ? try await check.problems() : plan.problems
         guard problems.isEmpty else {
@@ -147,21 +163,24 @@ struct ApplyCommand {
         }
         let lines = plan.lines
         try await show(lines, plan)
-        let needsAnswer = try await check.preview(output)
+        let deletesRecords = try await check.preview(output)
         if !lines.isEmpty, !command.isDryRun {
-            if needsAnswer { try Confirmation.ask() }
+            if deletesRecords || plan.prunes { try Confirmation.require(.unnamed, command) }
             try await PlanRun(check: check, caller: options.caller, output: output).run()
             secrets.forgetComparison()
             // With a new password of its own, this client cannot connect again.
             if !plan.users.contains(where: { $0.name == options.caller }) { await waitUntilSpread(secrets) }
         }
         if !command.flag("json") {
-            let outcome = "\(counted(lines.count, "change")) \(command.outcome("made"))"
-            try output.line(lines.isEmpty ? "nothing to change" : outcome)
+            var parts = lines.isEmpty ? [] : ["\(counted(lines.count, "change")) \(command.outcome("made"))"]
+            if !plan.differences.isEmpty {
+                parts.append("\(counted(plan.differences.count, "difference")) left")
+            }
+            try? output.line(parts.isEmpty ? "nothing to change" : parts.joined(separator: "; "))
         }
         // A reader that has left must not turn the status "differs" into success.
         try? output.flush()
-        return command.isDryRun && !lines.isEmpty ? Self.differs : 0
+        return command.isDryRun && !lines.isEmpty || !plan.differences.isEmpty ? Self.differs : 0
     }
 
     private func show(_ lines: [Plan.Line], _ plan: Plan) async throws {

@@ -18,7 +18,9 @@ struct PlanCheck {
 
     /// Each call has its own time, because their number grows with the file.
     var admin: Admin { Admin(client) }
-    var topics: TopicSteps { TopicSteps(plan: plan, admin: admin) }
+    var topics: TopicSteps {
+        TopicSteps(plan: plan, client: client, onlyCreates: command.flag("only-create"))
+    }
     /// A file may change the rules for topics together with the topics.
     var ruleChange: Plan.SettingChange? { plan.settings.first { $0.name == BrokerSettings.topicRules.name } }
 
@@ -101,7 +103,7 @@ struct PlanCheck {
     }
 
     /// Prints warnings, and the records that would be deleted.
-    /// - Returns: whether the user must be asked before the changes.
+    /// - Returns: whether a changed setting deletes records.
     func preview(_ output: Output) async throws -> Bool {
         let survey = ChangeSurvey(admin)
         for check in await ConfigCommand.checks(of: plan.settings.changes, .resource(.broker(nil)), admin) {
@@ -123,7 +125,7 @@ struct PlanCheck {
         for rack in NameSet(racks.filter { $0.name == setting }.map(\.value)) {
             await LeaderRackWarning.show(for: [(setting, rack)], admin)
         }
-        var needsAnswer = try await RetentionWarning.preview(
+        var deletesRecords = try await RetentionWarning.preview(
             plan.settings.changes, of: [.broker(nil)], command, client)
         for group in topics.alikeChanges {
             let (names, changes) = (group.map(\.topic.name), group[0].settings.changes)
@@ -131,13 +133,12 @@ struct PlanCheck {
                 check.warn()
             }
             if try await RetentionWarning.preview(changes, of: names.map { .topic($0) }, command, client) {
-                needsAnswer = true
+                deletesRecords = true
             }
         }
-        let asks = Confirmation.isWanted(command)
-        for name in plan.deletedQueues where asks || command.isDryRun {
+        for name in plan.deletedQueues where command.isDryRun || !command.flag(Confirmation.option.name) {
             _ = try await deleteQueue(name, isDryRun: true, output)
         }
-        return needsAnswer || asks && plan.lines.contains { $0.action == .delete }
+        return deletesRecords
     }
 }

@@ -81,8 +81,10 @@ struct PlanRun {
             refusals.append("a topic of queue \(name) stays")
         }
         for batch in TopicSteps.batches(plan.deletedTopics, records: { _ in 1 }) {
-            for case .failure(let error) in try await admin.deleteTopics(batch).values
-            where error.code != .unknownTopicOrPartition {
+            let results = try await MutationQuota.waiting(batch, topic: { $0 }, check.client) {
+                try await admin.deleteTopics($0)
+            }
+            for case .failure(let error) in results.values where error.code != .unknownTopicOrPartition {
                 refusals.append("\(error)")
             }
         }

@@ -20,8 +20,24 @@ public struct ClusterFile: Sendable {
     /// Topics and users that Strimzi's annotations exclude. They are neither changed nor deleted.
     var unmanagedTopics: NameSet = []
     var unmanagedUsers: NameSet = []
+    /// The names under which the brokers may know a `KafkaUser`. The resource has all access of these users.
+    var completeUsers: NameSet = []
+    /// The sections about access that the files have, if only as `[]`. Only those are pruned.
+    var accessSections: Set<AccessSection> = []
     /// What was skipped, each as a sentence.
     public internal(set) var notes: [String] = []
+
+    enum AccessSection: String, CaseIterable {
+        case users, acls, quotas
+    }
+
+    /// The beginning of the name of a user that logs in with a certificate from Strimzi.
+    static let certificatePrefix = "CN="
+
+    var definesNothing: Bool {
+        settings.isEmpty && topics.isEmpty && queues.isEmpty && accessSections.isEmpty
+            && unmanagedTopics.isEmpty && unmanagedUsers.isEmpty
+    }
 }
 
 /// A place in a file.
@@ -54,10 +70,17 @@ enum SecretSource: Sendable {
             .joined().uppercased()
     }
 
-    /// Why `read` has returned nil.
+    /// Why the source has no value.
     var absence: String {
-        guard case .variable(let name) = self else { return "" }
-        return "the variable \(name) is not set"
+        switch self {
+        case .variable(let name): "the variable \(name) is not set"
+        case .file(let path): "there is no file \(path)"
+        }
+    }
+
+    var isMissingFile: Bool {
+        guard case .file(let path) = self else { return false }
+        do { return try PosixFileSystem().attributes(of: path) == nil } catch { return false }
     }
 
     /// - Parameter isPassword: only the first line of a file counts. A setting may be a key of many lines.
@@ -97,6 +120,8 @@ public struct TopicDefinition: Sendable {
     public internal(set) var replicas: Int?
     public internal(set) var settings: [SettingDefinition] = []
     public let origin: Origin
+    /// Whether a setting that the definition lacks must have its default, as in a `KafkaTopic`.
+    var hasAllSettings = false
 
     public var newTopic: NewTopic {
         var values: [(name: String, value: String)] = []

@@ -22,6 +22,7 @@ extension FileReader {
             for item in try resource["items"]?.items() ?? [] { try readResource(item) }
             return
         }
+        if kind == "Template" { return try readTemplate(resource) }
         let version = try resource.required("apiVersion")
         guard ["KafkaTopic", "KafkaUser"].contains(kind) else {
             // A misspelled kind would make its topic or user count as removed.
@@ -33,7 +34,8 @@ extension FileReader {
             if try version.text().hasPrefix("kafka.strimzi.io/"), !Self.otherKinds.contains(kind) {
                 throw resource.problem("Strimzi has no kind \(quotedText(kind))")
             }
-            return file.notes.append("\(resource.origin): the kind \(quotedText(kind)) is skipped")
+            skippedKinds[kind] = (skippedKinds[kind] ?? 0) + 1
+            return
         }
         guard try version.text().hasPrefix("kafka.strimzi.io/") else {
             throw version.problem("only a \(kind) of kafka.strimzi.io can be read")
@@ -41,21 +43,49 @@ extension FileReader {
         try resource.checkKeys(["apiVersion", "kind", "metadata", "spec", "status"])
         let metadata = try resource.required("metadata")
         let name = try metadata.required("name").name()
+        try checkCluster(metadata["labels"]?["strimzi.io/cluster"])
         let annotations = metadata["annotations"]
         let isPaused = try annotations?["strimzi.io/pause-reconciliation"]?.flag() ?? false
         let isManaged = (try annotations?["strimzi.io/managed"]?.flag() ?? true) && !isPaused
         if !isManaged { file.notes.append("\(resource.origin): an annotation excludes \(kind) \(name)") }
         let spec = resource["spec"]
         if kind == "KafkaUser" {
-            if isManaged { return try readUser(name, spec, resource.origin) }
-            for user in [name, "CN=\(name)"] { file.unmanagedUsers.insert(user) }
-            return
+            let names = NameSet([name, ClusterFile.certificatePrefix + name])
+            guard isManaged else { return file.unmanagedUsers.formUnion(names) }
+            file.completeUsers.formUnion(names)
+            file.accessSections = Set(ClusterFile.AccessSection.allCases)
+            return try readUser(name, spec, resource.origin)
         }
         try spec?.checkKeys(["topicName", "partitions", "replicas", "config"])
         try spec?.checkValues(of: ["topicName"])
         let topic = try spec?["topicName"]?.name() ?? name
-        if isManaged { return try addTopic(topic, resource, spec, settingsKey: "config") }
+        if isManaged { return try addTopic(topic, resource, spec, isResource: true) }
         file.unmanagedTopics.insert(topic)
+    }
+
+    /// Reads a template of OpenShift. If it were skipped, its topics and users would count as removed.
+    private mutating func readTemplate(_ template: FileValue) throws(FileProblem) {
+        let hasParameters = try template["parameters"]?.items().isEmpty == false
+        for object in try template["objects"]?.items() ?? [] {
+            if hasParameters,
+                ["KafkaTopic", "KafkaUser", "List"].contains(try object.required("kind").name())
+            {
+                throw template.problem("the Template has parameters; apply the output of oc process")
+            }
+            try readResource(object)
+        }
+    }
+
+    /// All definitions go to one cluster, so those of another must not be among them.
+    private mutating func checkCluster(_ label: FileValue?) throws(FileProblem) {
+        guard let label else { return }
+        let name = try label.text()
+        let first = clusterLabel ?? (name, label.origin)
+        clusterLabel = first
+        guard first.name != name else { return }
+        throw label.problem(
+            "\(label.key) is \(quotedText(name)), but \(quotedText(first.name)) in \(first.origin); "
+                + "give each cluster only its own files")
     }
 
     private mutating func readUser(_ name: String, _ spec: FileValue?, _ origin: Origin) throws(FileProblem) {
@@ -70,7 +100,7 @@ extension FileReader {
                 try addUser(
                     UserDefinition(name: name, password: source, mechanisms: [.sha512], origin: origin))
             } else {
-                user = "CN=\(name)"
+                user = ClusterFile.certificatePrefix + name
             }
             if type == "tls" { file.notes.append("\(origin): dmq issues no certificate for \(user)") }
         }

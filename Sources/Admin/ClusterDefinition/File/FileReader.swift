@@ -13,6 +13,9 @@ public struct FileReader {
     /// For all files together. That is enough for about 50,000 topics with several settings each.
     public static let maximumByteCount = 16 << 20
 
+    /// Also ends a cycle of links.
+    private static let maximumFolderDepth = 16
+
     /// The text of one file.
     public struct Source: Sendable {
         public let path: String
@@ -22,11 +25,15 @@ public struct FileReader {
     var file = ClusterFile()
     /// Has a folder for each Secret of Kubernetes.
     let secretsFolder: String?
+    /// The first value of Strimzi's label for the cluster.
+    var clusterLabel: (name: String, origin: Origin)?
+    /// The number of skipped objects of Kubernetes, by kind.
+    var skippedKinds: NameDictionary<Int> = [:]
     /// Where each topic, user, quota, queue and setting was defined first.
     private var origins: NameDictionary<Origin> = [:]
     private var knownAccess: Set<AccessControlEntry> = []
 
-    /// - Parameter paths: files, folders with such files, or `-` for the standard input.
+    /// - Parameter paths: files, folders with such files at any depth, or `-` for the standard input.
     public static func sources(at paths: [String]) throws -> [Source] {
         var (sources, byteCount) = ([Source](), 0)
         for path in try paths.flatMap(files) {
@@ -42,20 +49,34 @@ public struct FileReader {
     }
 
     private static func files(at path: String) throws -> [String] {
-        let system = PosixFileSystem()
-        guard (try? system.attributes(of: path + "/."))?.kind == .directory else { return [path] }
-        // Volumes of Kubernetes have hidden copies of their files.
-        let names = try system.contents(ofDirectory: path).map(\.name).filter { name in
-            !name.hasPrefix(".") && [".yaml", ".yml", ".json"].contains { name.lowercased().hasSuffix($0) }
+        guard (try? PosixFileSystem().attributes(of: path + "/."))?.kind == .directory else { return [path] }
+        let found = try files(below: path, depth: 0)
+        if found.isEmpty { throw FileProblem("\(path) has no files that end in .yaml, .yml or .json") }
+        return found
+    }
+
+    private static func files(below folder: String, depth: Int) throws -> [String] {
+        guard depth <= maximumFolderDepth else {
+            throw FileProblem("\(folder) is more than \(maximumFolderDepth) folders deep")
         }
-        if names.isEmpty { throw FileProblem("\(path) has no files that end in .yaml, .yml or .json") }
-        return names.sorted().map { path + (path.hasSuffix("/") ? "" : "/") + $0 }
+        // Volumes of Kubernetes have hidden copies of their files.
+        let entries = try PosixFileSystem().contents(ofDirectory: folder).filter { !$0.name.hasPrefix(".") }
+        return try entries.sorted { $0.name < $1.name }.flatMap { entry -> [String] in
+            let path = folder + (folder.hasSuffix("/") ? "" : "/") + entry.name
+            if entry.kind == .directory { return try files(below: path, depth: depth + 1) }
+            let name = entry.name.lowercased()
+            // Kustomize's own file need not name its kind.
+            if ["kustomization.yaml", "kustomization.yml"].contains(name) { return [] }
+            return [".yaml", ".yml", ".json"].contains { name.hasSuffix($0) } ? [path] : []
+        }
     }
 
     /// - Parameter secretsFolder: for Strimzi's users, whose passwords are in Secrets.
     public static func read(_ sources: [Source], secretsFolder: String?) throws(FileProblem) -> ClusterFile {
         var reader = FileReader(secretsFolder: secretsFolder)
+        var hasExport = false
         for source in sources {
+            if try ExportFrame.isInside(source) { hasExport = true }
             let nodes: [YAMLNode]
             do { nodes = try YAMLReader.documents(in: source.bytes) } catch {
                 throw FileProblem(Origin(path: source.path, line: error.line), error.problem)
@@ -72,6 +93,13 @@ public struct FileReader {
                 }
             }
         }
+        let kinds = reader.skippedKinds.sorted { $0.key < $1.key }.map { "\($0.value) \(quotedText($0.key))" }
+        let skipped =
+            kinds.isEmpty ? [] : ["objects of other kinds are skipped: " + kinds.joined(separator: ", ")]
+        if reader.file.definesNothing, !hasExport {
+            throw FileProblem((["the files define nothing"] + skipped).joined(separator: "; "))
+        }
+        reader.file.notes = skipped + reader.file.notes
         return reader.file
     }
 
@@ -85,7 +113,7 @@ public struct FileReader {
         throw FileProblem(origin, "\(subject) is already defined in \(earlier)")
     }
 
-    mutating func addTopic(_ name: String, _ item: FileValue, _ spec: FileValue?, settingsKey: String)
+    mutating func addTopic(_ name: String, _ item: FileValue, _ spec: FileValue?, isResource: Bool)
         throws(FileProblem)
     {
         try claim("topic \(name)", item.origin)
@@ -99,7 +127,8 @@ public struct FileReader {
             TopicDefinition(
                 name: name, partitions: try spec?["partitions"]?.integer(1...1_000_000),
                 replicas: try spec?["replicas"]?.integer(1...1000),
-                settings: try Self.settings(spec?[settingsKey], of: .topic(name)), origin: item.origin))
+                settings: try Self.settings(spec?[isResource ? "config" : "settings"], of: .topic(name)),
+                origin: item.origin, hasAllSettings: isResource))
     }
 
     mutating func addUser(_ user: UserDefinition) throws(FileProblem) {
@@ -200,8 +229,10 @@ public struct FileReader {
         }
         for item in try document["topics"]?.items() ?? [] {
             try item.checkKeys(["name", "partitions", "replicas", "settings"])
-            try addTopic(try item.required("name").name(), item, item, settingsKey: "settings")
+            try addTopic(try item.required("name").name(), item, item, isResource: false)
         }
+        file.accessSections.formUnion(
+            ClusterFile.AccessSection.allCases.filter { document[$0.rawValue] != nil })
         for item in try document["users"]?.items() ?? [] { try readUser(item) }
         for item in try document["acls"]?.items() ?? [] { try readAccess(item) }
         for item in try document["quotas"]?.items() ?? [] { try readQuota(item) }

@@ -29,7 +29,7 @@ public struct FileWriter {
         }
         let queues = state.queues.filter { $0.value.isQueue && !$0.value.topics.isEmpty }
         writer.addSection("queues", queues.sorted { $0.key < $1.key }) { $0.addQueue($1.key, $1.value) }
-        return writer.text
+        return "\(ExportFrame.first)\n\(writer.text)\(ExportFrame.last)\n"
     }
 
     /// A file with only these topics.
@@ -97,7 +97,7 @@ public struct FileWriter {
     }
 
     /// Entries that differ only in their operation share one rule.
-    private static func rules(_ entries: [AccessControlEntry]) -> [[String]] {
+    static func rules(_ entries: [AccessControlEntry]) -> [[String]] {
         let groups = NameDictionary(grouping: entries) { entry in
             let (principal, pattern) = (entry.principal, entry.pattern)
             let isPlain = principal.type == Principal.userType && !principal.name.contains(":")
@@ -118,7 +118,7 @@ public struct FileWriter {
         }
     }
 
-    private static func entityLines(_ entity: QuotaEntity) -> [String] {
+    static func entityLines(_ entity: QuotaEntity) -> [String] {
         let pairs: [String] = QuotaText.kinds.compactMap { kind, option, _ in
             switch entity.parts[kind] {
             case .named(let name): "\(option): \(YAMLText.name(name))"

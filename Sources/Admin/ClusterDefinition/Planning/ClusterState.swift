@@ -51,8 +51,9 @@ public struct ClusterState {
     var hasAuthorizer = true
     var quotas: [QuotaDescription] = []
     var queues: NameDictionary<QueueState> = [:]
-    /// The names in `super.users`, which the nodes' own user is among. Only read for deletions.
-    var superUsers: NameSet = []
+    /// The names in `super.users`, which the nodes' own user is among. Only read for deletions; nil if a
+    /// broker hides the setting, as Kafka does.
+    var superUsers: NameSet?
 
     /// Reads the whole cluster. A part that cannot be read is an error, and never counts as empty.
     public init(_ admin: Admin) async throws {
@@ -80,15 +81,28 @@ public struct ClusterState {
             for topic in queues.values.compactMap(\.letterTopic) { named.insert(topic) }
             try await readTopics(admin) { named.contains($0) || options.prunes($0) }
         }
-        if !file.users.isEmpty { users = try await admin.describeUsers() }
-        if !file.access.isEmpty { try await readAccess(admin) }
-        if !file.quotas.isEmpty { quotas = try await admin.describeQuotas() }
-        if prunes, !file.users.isEmpty, let broker = try await admin.describeCluster().brokers.first?.id {
-            let name = BrokerSettings.superUsers.name
-            let text = try await admin.describeSettings(of: .broker(broker), names: [name]).first?.value
-            superUsers = NameSet(
-                SettingValues.superUserNames(in: text ?? "").compactMap { Principal($0)?.name })
+        let sections = options.onlyCreates ? [] : file.accessSections
+        if !file.users.isEmpty || sections.contains(.users) { users = try await admin.describeUsers() }
+        if !file.access.isEmpty || sections.contains(.acls) { try await readAccess(admin) }
+        if !file.quotas.isEmpty || sections.contains(.quotas) { quotas = try await admin.describeQuotas() }
+        let listed = NameSet(file.users.map(\.name))
+        if users.contains(where: { !listed.contains($0.name) && options.prunes(user: $0.name) }) {
+            superUsers = try await Self.superUsers(admin)
         }
+    }
+
+    /// Each broker has the setting from its own file.
+    private static func superUsers(_ admin: Admin) async throws -> NameSet? {
+        let setting = BrokerSettings.superUsers.name
+        var names: NameSet = []
+        for broker in try await admin.describeCluster().brokers {
+            let entries = try await admin.describeSettings(of: .broker(broker.id), names: [setting])
+            guard let entry = entries.first, !entry.isSensitive else { return nil }
+            for text in SettingValues.superUserNames(in: entry.value ?? "") {
+                if let principal = Principal(text) { names.insert(principal.name) }
+            }
+        }
+        return names
     }
 
     /// What an export leaves out, each as a sentence.

@@ -58,6 +58,8 @@ public struct Plan {
         public let values: [(name: String, old: Double?, new: Double?)]
         let action: Action
         public let origin: Origin?
+        /// Whether it removes a quota that the file does not name.
+        let prunes: Bool
     }
 
     /// What happens to a thing.
@@ -89,10 +91,19 @@ public struct Plan {
     public internal(set) var deletedUsers: [UserDescription] = []
     public internal(set) var deletedQueues: [String] = []
     public internal(set) var deletedTopics: [String] = []
-    /// Differences that stay, each as a sentence.
+    /// What is skipped, kept on purpose or cannot be compared, each as a sentence.
     public internal(set) var notes: [String] = []
+    /// How the cluster still differs from the file after the changes, each as a sentence.
+    public internal(set) var differences: [String] = []
     /// Why the file cannot be applied.
     public internal(set) var problems: [String] = []
+
+    /// Whether the plan removes anything only because the file does not have it.
+    public var prunes: Bool {
+        !deletedTopics.isEmpty || !deletedQueues.isEmpty || !deletedUsers.isEmpty || !deletedAccess.isEmpty
+            || users.contains { !$0.removed.isEmpty } || quotas.contains(where: \.prunes)
+            || topics.contains { $0.settings.contains { $0.origin == nil } }
+    }
 
     public var lines: [Line] {
         var lines: [Line] = []

@@ -8,24 +8,34 @@ extension Planner {
     mutating func planAccess() {
         let found = NameDictionary(state.users.map { ($0.name, $0) }) { first, _ in first }
         for user in file.users { planUser(user, found[user.name]?.credentials ?? [:]) }
-        if !file.users.isEmpty {
+        if file.accessSections.contains(.users) {
             let listed = NameSet(file.users.map(\.name))
-            for user in state.users
-            where !listed.contains(user.name) && prunes(user: user.name, "credentials") {
-                if state.superUsers.contains(user.name) {
-                    plan.notes.append("user \(user.name) stays, because it is in super.users")
-                } else {
-                    plan.deletedUsers.append(user)
-                }
-            }
+            for user in state.users where !listed.contains(user.name) { planUnlistedUser(user) }
         }
         planEntries()
         planQuotas()
     }
 
+    private mutating func planUnlistedUser(_ user: UserDescription) {
+        let name = user.name
+        guard prunes(user: name, "credentials") else {
+            guard file.completeUsers.contains(name) else { return }
+            return keep("user \(name) keeps a password that the file does not have", isDifference: true)
+        }
+        guard let superUsers = state.superUsers else {
+            return plan.differences.append(
+                "user \(name) stays, because the brokers hide super.users; dmq user remove deletes the user")
+        }
+        if superUsers.contains(name) {
+            plan.notes.append("user \(name) stays, because it is in super.users")
+        } else {
+            plan.deletedUsers.append(user)
+        }
+    }
+
     /// The caller's own things stay: without them, the next run could not repair anything.
     private mutating func prunes(user: String, _ things: String) -> Bool {
-        guard options.prunes(user), !file.unmanagedUsers.contains(user) else { return false }
+        guard options.prunes(user: user), !file.unmanagedUsers.contains(user) else { return false }
         guard user == options.caller else { return true }
         let note = "the \(things) of \(user) stay, because you are this user"
         if !plan.notes.contains(note) { plan.notes.append(note) }
@@ -43,11 +53,18 @@ extension Planner {
         if !present.isEmpty, options.resetsSecrets || check?.isRight == false { reasons.append("password") }
         let others = ScramMechanism.allCases.filter { present[$0] != nil && !user.mechanisms.contains($0) }
         let removed = !others.isEmpty && prunes(user: user.name, "credentials") ? others : []
+        if removed.isEmpty, !others.isEmpty {
+            keep(
+                "user \(user.name) keeps a password for \(others.map(\.name).joined(separator: ", "))",
+                isDifference: file.completeUsers.contains(user.name))
+        }
         var credentials: [(mechanism: ScramMechanism, iterations: Int)] = []
         let password = secrets.passwords[user.name]
         if !reasons.isEmpty {
             if password == nil {
-                return refuse(user.origin, "user \(user.name) has no password: \(user.password.absence)")
+                let text = "user \(user.name) has no password: \(user.password.absence)"
+                guard options.isDryRun else { return refuse(user.origin, text) }
+                plan.notes.append(text)
             }
             // An old password must not stay valid for a mechanism that the file leaves out. The mechanism
             // that has shown a wrong password comes last, so that the next run sees an interrupted change.
@@ -75,32 +92,36 @@ extension Planner {
     }
 
     private mutating func planEntries() {
-        guard let first = file.access.first else { return }
-        guard state.hasAuthorizer else {
+        guard file.accessSections.contains(.acls) else { return }
+        if !state.hasAuthorizer, let first = file.access.first {
             return refuse(
                 first.origin, "ACLs would have no effect: the brokers have no authorizer.class.name")
         }
         let (present, listed) = (Set(state.access), Set(file.access.map(\.entry)))
         plan.newAccess = file.access.map(\.entry).filter { !present.contains($0) }
-        let named = Set(listed.map(\.principal))
-        let others = state.access.filter { !listed.contains($0) && named.contains($0.principal) }
-        for name in NameSet(others.map(\.principal.name)).sorted() where !options.prunes(name) {
-            plan.notes.append("user \(name) keeps ACLs that the file does not have")
-        }
-        for entry in state.access.sorted(by: { "\($0)" < "\($1)" })
-        where !listed.contains(entry) && entry.principal != .everyone
-            && prunes(user: entry.principal.name, "ACLs")
-        {
-            if options.caller == nil, entry.pattern.type == .cluster, !entry.isDenial {
-                plan.notes.append("this ACL stays, because you may depend on it: \(entry)")
-            } else {
-                plan.deletedAccess.append(entry)
+        if options.onlyCreates { return }
+        var named = Set(listed.map(\.principal))
+        named.formUnion((file.users.map(\.name) + file.completeUsers).map { Principal(name: $0) })
+        if options.prunesAll { named.insert(.everyone) }
+        let others = state.access.filter { !listed.contains($0) }.map { (entry: $0, text: "\($0)") }
+        for (entry, text) in others.sorted(by: { $0.text < $1.text }) {
+            let name = entry.principal.name
+            if entry.principal != .everyone, prunes(user: name, "ACLs") {
+                guard options.caller == nil, entry.pattern.type == .cluster, !entry.isDenial else {
+                    plan.deletedAccess.append(entry)
+                    continue
+                }
+                keep(
+                    "this ACL stays, because you may depend on it: \(text)",
+                    isDifference: named.contains(entry.principal))
+            } else if named.contains(entry.principal) {
+                plan.differences.append("user \(name) keeps an ACL that the file does not have: \(text)")
             }
         }
     }
 
     private mutating func planQuotas() {
-        if file.quotas.isEmpty { return }
+        guard file.accessSections.contains(.quotas) else { return }
         var present = Dictionary(state.quotas.map { ($0.entity, $0.values) }) { first, _ in first }
         for quota in file.quotas {
             let own = present.removeValue(forKey: quota.entity) ?? [:]
@@ -108,11 +129,11 @@ extension Planner {
             var values = quota.values.filter { own[$0.name] != $0.value }
                 .map { (name: $0.name, old: own[$0.name], new: $0.value) }
             let others = own.keys.filter { key in !quota.values.contains { $0.name == key } }.sorted()
-            if !others.isEmpty, prunes(quota.entity) {
+            let removesOthers = !others.isEmpty && prunes(quota.entity)
+            if removesOthers {
                 values += others.map { ($0, own[$0], nil) }
             } else if !others.isEmpty {
-                plan.notes.append(
-                    "\(name) keeps quotas that the file does not have: \(others.joined(separator: ", "))")
+                keep(quotas: others, of: quota.entity)
             }
             if values.isEmpty { continue }
             if options.onlyCreates, !own.isEmpty {
@@ -122,13 +143,30 @@ extension Planner {
             plan.quotas.append(
                 Plan.QuotaChange(
                     entity: quota.entity, values: values, action: own.isEmpty ? .create : .change,
-                    origin: quota.origin))
+                    origin: quota.origin, prunes: removesOthers))
         }
-        for (entity, own) in present.sorted(by: { QuotaText.name(of: $0.key) < QuotaText.name(of: $1.key) })
-        where prunes(entity) {
-            let values: [(String, Double?, Double?)] = own.keys.sorted().map { ($0, own[$0], nil) }
-            plan.quotas.append(Plan.QuotaChange(entity: entity, values: values, action: .delete, origin: nil))
+        for (entity, own) in present.sorted(by: { QuotaText.name(of: $0.key) < QuotaText.name(of: $1.key) }) {
+            if prunes(entity) {
+                let values: [(String, Double?, Double?)] = own.keys.sorted().map { ($0, own[$0], nil) }
+                plan.quotas.append(
+                    Plan.QuotaChange(
+                        entity: entity, values: values, action: .delete, origin: nil, prunes: true))
+            } else if isComplete(entity) {
+                keep(quotas: own.keys.sorted(), of: entity)
+            }
         }
+    }
+
+    private mutating func keep(quotas: [String], of entity: QuotaEntity) {
+        keep(
+            "\(QuotaText.name(of: entity)) keeps quotas that the file does not have: "
+                + quotas.joined(separator: ", "), isDifference: isComplete(entity))
+    }
+
+    /// Whether a `KafkaUser` has all quotas of the entity.
+    private func isComplete(_ entity: QuotaEntity) -> Bool {
+        guard entity.parts.count == 1, case .named(let user)? = entity.parts[.user] else { return false }
+        return file.completeUsers.contains(user)
     }
 
     /// A quota belongs to its user, or else to its client ID. Defaults and addresses have no prefix.
@@ -136,7 +174,7 @@ extension Planner {
         switch (entity.parts[.user], entity.parts[.clientID]) {
         case (.named(let user)?, _): prunes(user: user, "quotas")
         case (nil, .named(let client)?): options.prunes(client)
-        default: false
+        default: options.prunesAll
         }
     }
 }

@@ -5,18 +5,27 @@ internal import TextFormats
 
 /// What a plan may do beside creating and changing the things of the file.
 public struct PlanOptions {
-    /// Things whose names begin so are deleted unless the file has them.
+    /// Things whose names begin so are deleted unless the file has them. The empty prefix selects all.
     public var prefixes: [String] = []
     /// Things that exist are not changed.
     public var onlyCreates = false
     /// Passwords and sensitive settings are set without a comparison.
     public var resetsSecrets = false
+    /// The plan is only shown, so it needs no passwords.
+    public var isDryRun = false
     /// The user that applies the file; nil if only the brokers know it, as with a certificate or a token.
     public var caller: String?
 
     public init() {}
 
     func prunes(_ name: String) -> Bool { prefixes.contains { name.utf8.starts(with: $0.utf8) } }
+
+    /// A user with a certificate is also selected by its common name, which is the name of its `KafkaUser`.
+    func prunes(user: String) -> Bool {
+        prunes(user) || prunes(String(user.trimmingPrefix(ClusterFile.certificatePrefix)))
+    }
+
+    var prunesAll: Bool { prefixes.contains(where: \.isEmpty) }
 }
 
 /// Compares a file with a cluster. It sends no requests.
@@ -58,6 +67,15 @@ public struct Planner {
 
     mutating func refuse(_ origin: Origin, _ text: String) { plan.problems.append("\(origin): \(text)") }
 
+    /// Reports something that the cluster has beside the file's definitions.
+    mutating func keep(_ text: String, isDifference: Bool) {
+        if isDifference, !options.onlyCreates {
+            plan.differences.append(text)
+        } else {
+            plan.notes.append(text)
+        }
+    }
+
     // MARK: Settings
 
     private mutating func planSettings() {
@@ -88,10 +106,12 @@ public struct Planner {
             case .secret(let source):
                 (text, isSecret) = (secrets.settings[setting.name], true)
                 if text != nil { break }
-                if entry == nil || options.resetsSecrets {
-                    refuse(setting.origin, "\(setting.name) has no value: \(source.absence)")
-                } else {
+                if entry != nil, !options.resetsSecrets {
                     plan.notes.append("\(setting.name) is not compared: \(source.absence)")
+                } else if options.isDryRun {
+                    plan.differences.append("\(setting.name) would be set, but \(source.absence)")
+                } else {
+                    refuse(setting.origin, "\(setting.name) has no value: \(source.absence)")
                 }
                 return nil
             }
@@ -152,7 +172,9 @@ public struct Planner {
             }
         } else if !others.isEmpty {
             let names = others.map(\.name).joined(separator: ", ")
-            plan.notes.append("topic \(topic.name) keeps settings that the file does not have: \(names)")
+            keep(
+                "topic \(topic.name) keeps settings that the file does not have: \(names)",
+                isDifference: topic.hasAllSettings)
         }
         if change.partitions == nil, change.replicas == nil, change.settings.isEmpty { return }
         if options.onlyCreates {
@@ -165,7 +187,7 @@ public struct Planner {
         plan.topics.append(change)
     }
 
-    /// A kind of which the file has nothing is never pruned: its section may be lost, or in another file.
+    /// If the file has no topics, none is deleted: its section may be lost, or in another file.
     private mutating func pruneTopics() {
         if file.topics.isEmpty { return }
         var used = file.unmanagedTopics

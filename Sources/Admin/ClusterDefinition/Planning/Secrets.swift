@@ -10,8 +10,10 @@ public struct Secrets {
     private(set) var checks: NameDictionary<(mechanism: ScramMechanism, isRight: Bool)> = [:]
 
     /// Reads files and variables.
-    public init(of file: ClusterFile) throws(FileProblem) {
+    /// - Parameter needsFiles: false if a missing file counts like a variable that is not set.
+    public init(of file: ClusterFile, needsFiles: Bool) throws(FileProblem) {
         func read(_ source: SecretSource, isPassword: Bool, _ origin: Origin) throws(FileProblem) -> String? {
+            if !needsFiles, source.isMissingFile { return nil }
             do { return try source.read(isPassword: isPassword) } catch {
                 throw FileProblem(origin, "\(error)")
             }

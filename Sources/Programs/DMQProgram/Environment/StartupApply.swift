@@ -4,7 +4,8 @@ internal import ClusterDefinition
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
-internal import DMQClient
+@_spi(Commands) internal import DMQClient
+internal import KafkaProtocol
 internal import Security
 internal import Settings
 internal import SystemIO
@@ -13,12 +14,17 @@ internal import TextFormats
 /// Creates what a mounted file and `KAFKA_CREATE_TOPICS` name, once a node serves.
 ///
 /// `dmq apply --only-create` does the work in a process of its own, so that no file can stop the node. The
-/// digests of what it has applied are kept, so that a restart does not undo a deletion.
+/// digests of what it has applied are kept in the cluster's keys, so that no node's start undoes a deletion.
+/// The process reads and extends a copy of them in the first log directory.
 final class StartupApply: Sendable {
     /// Names a file or a folder.
     static let pathVariable = "DMQ_APPLY"
     private static let imagePath = "/etc/dmq/apply.yaml"
     private static let recordName = ".dmq_applied"
+    /// Each key with this prefix has some digests, and is named after its value, so nodes never conflict.
+    private static let keyPrefix = "dmq.applied."
+    /// The value of a key has at most 16 KiB.
+    private static let digestsPerKey = 350
     /// A topic with three replicas is refused until three brokers run. The pauses add up to ten minutes.
     private static let pauseSeconds: [Int64] = [1, 1, 2, 2, 4, 5, 15, 30] + Array(repeating: 60, count: 9)
 
@@ -29,6 +35,7 @@ final class StartupApply: Sendable {
 
     private typealias Item = (input: Input, digest: String)
 
+    private let node: BrokerNode
     private let options: [String]
     private let recordPath: String
     private let logger: Logger
@@ -46,7 +53,7 @@ final class StartupApply: Sendable {
         else { return nil }
         do {
             let apply = StartupApply(
-                try connection(to: node), recordPath: "\(directory)/\(recordName)", logger)
+                node, try connection(to: node), recordPath: "\(directory)/\(recordName)", logger)
             _ = try apply.thread.submit { apply.run(path: path, list: list) }
             return apply
         } catch {
@@ -55,8 +62,8 @@ final class StartupApply: Sendable {
         }
     }
 
-    private init(_ options: [String], recordPath: String, _ logger: Logger) {
-        (self.options, self.recordPath, self.logger) = (options, recordPath, logger)
+    private init(_ node: BrokerNode, _ options: [String], recordPath: String, _ logger: Logger) {
+        (self.node, self.options, self.recordPath, self.logger) = (node, options, recordPath, logger)
     }
 
     /// Ends a run in progress. The next start completes it.
@@ -93,32 +100,68 @@ final class StartupApply: Sendable {
     }
 
     private func run(path: String?, list: String?) {
-        let all = items(path: path, list: list)
-        let earlier = NameSet(
-            ((try? SmallFile.text(recordPath)) ?? "").split(separator: "\n").map(String.init))
-        var done = all.map(\.digest).filter(earlier.contains)
-        var rest = all.filter { !earlier.contains($0.digest) }
-        if rest.isEmpty, !all.isEmpty {
-            return logger.log(.info, "definitions were applied at an earlier start", [])
-        }
-        var isClean = true
-        for seconds in [0] + Self.pauseSeconds where !rest.isEmpty {
+        var rest = items(path: path, list: list)
+        if rest.isEmpty { return }
+        var (done, hasRun, isClean) = ([String](), false, true)
+        var failure = ""
+        for seconds in [0] + Self.pauseSeconds {
             pause.wait(nanoseconds: .nanoseconds(milliseconds: seconds * 1000))
-            let statuses = attempt(rest.map(\.input))
             if state.withLock({ $0.isStopped }) { return }
-            done += zip(rest, statuses).filter { $1 == 0 }.map { item, _ in item.digest }
-            // Waiting does not mend a malformed file.
-            isClean = isClean && !statuses.contains(CommandLineError.exitStatus)
-            rest = zip(rest, statuses).filter { $1 != 0 && $1 != CommandLineError.exitStatus }.map {
-                item, _ in item
+            do {
+                let record = try mergeRecords(adding: done)
+                rest.removeAll { record.contains($0.digest) }
+                hasRun = hasRun || !rest.isEmpty
+                let results = Array(zip(rest, attempt(rest.map(\.input))))
+                if state.withLock({ $0.isStopped }) { return }
+                done += results.filter { $0.1 == 0 }.map(\.0.digest)
+                // Waiting does not mend a malformed file.
+                isClean = isClean && !results.contains { $0.1 == CommandLineError.exitStatus }
+                rest = results.filter { $0.1 != 0 && $0.1 != CommandLineError.exitStatus }.map(\.0)
+                if results.contains(where: { $0.1 == 0 }) { try mergeRecords(adding: done) }
+            } catch {
+                failure = "the record of applied definitions is not available: \(error)"
+                continue
             }
-            guard statuses.contains(0) else { continue }
-            do { try SmallFile.write(recordPath, Array(done.map { $0 + "\n" }.joined().utf8)) } catch {
-                logger.log(.warn, "applied definitions not recorded", [LogField("reason", "\(error)")])
-            }
+            failure = isClean && rest.isEmpty ? "" : "dmq apply has failed; its messages are above"
+            if rest.isEmpty { break }
         }
-        if !isClean || !rest.isEmpty { return warn("dmq apply has failed; its messages are above") }
-        if !all.isEmpty { logger.log(.info, "definitions applied", []) }
+        guard failure.isEmpty else { return warn(failure) }
+        logger.log(.info, hasRun ? "definitions applied" : "definitions applied at an earlier start", [])
+    }
+
+    /// Gives the cluster's keys and this node's file all digests that either of them has.
+    @discardableResult
+    private func mergeRecords(adding digests: [String]) throws -> AppliedRecord {
+        var record = try AppliedRecord(path: recordPath)
+        for digest in digests { record.add(lines: digest) }
+        var (shared, lastName) = (AppliedRecord(), "")
+        while true {
+            let page = try ask(.readKeys, CoordinateRequest(name: Self.keyPrefix, startAfter: lastName))
+            for key in page.keys {
+                shared.add(lines: key.value)
+                record.add(lines: key.value)
+            }
+            guard !page.isComplete, let last = page.keys.last else { break }
+            lastName = last.name
+        }
+        try record.write(to: recordPath)
+        let new = record.sorted.filter { !shared.contains($0) }
+        for part in new.portions(ofAtMost: Self.digestsPerKey, weight: { _ in 1 }) {
+            let value = part.joined(separator: "\n")
+            let name = HashFunction.sha256.digest(Array(value.utf8)).prefix(16).map { String($0, radix: 16) }
+            _ = try ask(.putKey, CoordinateRequest(name: Self.keyPrefix + name.joined(), value: value))
+        }
+        return record
+    }
+
+    private func ask(_ operation: CoordinateOperation, _ request: CoordinateRequest) throws
+        -> CoordinateResponse
+    {
+        var request = request
+        request.operation = operation.rawValue
+        let response = node.coordinate(request)
+        if response.errorCode == .none { return response }
+        throw CommandFailure(response.errorMessage ?? response.errorCode.message)
     }
 
     private func warn(_ reason: String) {
@@ -126,8 +169,7 @@ final class StartupApply: Sendable {
     }
 
     private func items(path: String?, list: String?) -> [Item] {
-        func digest(_ bytes: [UInt8]) -> String { Base64.text(HashFunction.sha256.digest(bytes)) }
-
+        let digest = AppliedRecord.digest
         var items: [Item] = []
         if let path {
             do {
@@ -158,7 +200,8 @@ final class StartupApply: Sendable {
     }
 
     private func apply(_ path: String, input: String) -> Int32 {
-        let words = ["dmq", "apply", "--only-create", "--yes"] + options + ["--", path]
+        let words =
+            ["dmq", "apply", "--only-create", "--yes", "--remember=\(recordPath)"] + options + ["--", path]
         do {
             let child = try state.withLock { state -> ProcessGroup? in
                 if state.isStopped { return nil }
