@@ -127,9 +127,11 @@ def check_round_trip(system, first, second, text):
     apply(system, second, exported)
     assert export(system, second) == exported
     changed = text.replace("partitions: 3", "partitions: 4").replace("7d", "null").replace("1MB", "2MB")
-    assert "partitions 3 -> 4, retention.ms 604800000 -> (default)" in apply(system, second, changed)
+    assert "partitions 3 -> 4, retention.ms 604800000 -> (default)" in apply(
+        system, second, changed, "--yes"
+    )
     assert NOTHING in apply(system, second, changed)
-    assert "delete topic orders" in apply(system, second, "topics: [{name: other}]", "--prune o")
+    assert "delete topic orders" in apply(system, second, "topics: [{name: other}]", "--prune o --yes")
     assert "name: orders" not in export(system, second)
     return exported
 
@@ -259,13 +261,15 @@ def test_only_things_with_the_prefix_are_deleted(system):
     dmq(system, f"produce app-old -b {address}", b"a\nb\n")
     before, less = export(system, address), definitions(users[:1], {})
     assert "app-kept keeps settings that the file does not have" in apply(system, address, less)
-    assert NOTHING in apply(system, address, "topics: []\nusers:\n", "--prune app- --prune _")
+    lost = "topics: []\nusers:\nsettings: {log.retention.ms: null}"
+    assert NOTHING in apply(system, address, lost, "--prune app- --prune _ --yes")
     options = f"--prune app- --prune _ {login('app-me', 'one')}"
     plan = apply(system, secured, less, f"{options} --dry-run", status=3)
     assert "delete topic app-old with 2 records" in plan and "dlq.app-old-jobs would be deleted" in plan
     assert '"records":2' in apply(system, secured, less, f"{options} --dry-run --json", status=3)
+    assert "--yes" in apply(system, secured, less, options, status=1)
     assert export(system, address) == before
-    apply(system, secured, less, options)
+    apply(system, secured, less, f"{options} --yes")
     assert NOTHING in apply(system, secured, less, options)
     after = export(system, address)
     assert "app-old" not in after and after.count("other") == before.count("other")
@@ -278,7 +282,7 @@ def test_what_stays_beside_the_file_is_named_and_kept(system):
     address = system.broker(OPEN | SMALL).address
     access = "acls: [{{user: ann, resource: 'topic:{}', operations: read}}]"
     apply(system, address, access.format("*") + "\nqueues: [{name: shop-q, topic: app-foreign}]")
-    assert "user ann keeps ACLs" in apply(system, address, access.format("one"))
+    assert "user ann keeps an ACL" in apply(system, address, access.format("one"), status=3)
     defaults = "settings: {log.retention.ms: 1s, message.max.bytes: 2MB}"
     assert "log.retention.ms differs from the file, and stays" in apply(
         system, address, defaults, "--only-create"
@@ -319,7 +323,7 @@ def test_resources_of_strimzi_are_read(system):
     assert "PASSWORD_WRITER is not set" in apply(system, address, STRIMZI, status=1)
     (system.folder / "s").mkdir()
     (system.folder / "s/k").write_text("secret")
-    assert '"KafkaConnect" is skipped' in apply(system, address, STRIMZI, "--secrets . --prune app")
+    assert 'skipped: 1 "KafkaConnect"' in apply(system, address, STRIMZI, "--secrets . --prune app")
     same = """
         topics:
           - {name: app_Events, partitions: 2, settings: {retention.ms: 2h}}
@@ -376,7 +380,7 @@ def test_a_run_that_is_killed_after_each_change_gets_as_far_as_a_whole_one(syste
     """
     whole = system.broker(OPEN | SMALL).address
     apply(system, whole, old)
-    apply(system, whole, COMMON + QUEUES, "--prune old")
+    apply(system, whole, COMMON + QUEUES, "--prune old --yes")
     with KillingRelay() as relay:
         listeners = {
             "listeners": f"PLAINTEXT://127.0.0.1:{relay.broker_port}",
@@ -385,7 +389,7 @@ def test_a_run_that_is_killed_after_each_change_gets_as_far_as_a_whole_one(syste
         system.broker(OPEN | SMALL | listeners)
         apply(system, relay.address, old)
         variables = [f"{name}={value}" for name, value in PASSWORDS.items()]
-        command = ["env", *variables, system.dmq, "apply", "-", "--prune", "old", "-b", relay.address]
+        command = ["env", *variables, system.dmq, "apply", "-", "--prune=old", "--yes", "-b", relay.address]
         for _ in range(60):
             with subprocess.Popen(command, stdin=subprocess.PIPE) as run:
                 relay.victim = run

@@ -59,6 +59,7 @@ private let otherKeys: [String: [String]] = [
     ],
     "topics in results of the client's public interface": [
         "DMQClient/Administration/Admin.swift", "AdminCommands/Topic/",
+        "AdminCommands/Apply/MutationQuota.swift",
     ],
 ]
 
