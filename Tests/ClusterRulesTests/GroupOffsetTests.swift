@@ -42,8 +42,8 @@ struct GroupOffsetTests {
         #expect(change(target)?.to == Offset(expected))
     }
 
-    @Test("a shift without a committed offset counts from the log start offset")
-    func shiftWithoutOffset() { #expect(change(.shift(3), from: nil)?.to == Offset(13)) }
+    @Test("a shift without a committed offset changes nothing")
+    func shiftWithoutOffset() { #expect(change(.shift(3), from: nil) == nil) }
 
     @Test("a time after all records means the end, but a missing response means no change")
     func time() {

@@ -20,6 +20,9 @@ public struct CommandHost: Sendable {
     /// Takes the place of the standard output and the standard error.
     public var capture: (@Sendable (StandardStream, [UInt8]) -> Void)?
 
+    /// Whether the terminal and the signals of the process are meant for the command.
+    public var ownsProcess: Bool { capture == nil }
+
     /// Waits between two looks at the cluster.
     public static func pause(milliseconds: some BinaryInteger) async {
         await current.wait(Int64(clamping: milliseconds))

@@ -2,16 +2,15 @@ internal import ClusterTools
 package import CommandLineKit
 import SystemIO
 
-/// Asks at the terminal before a change that cannot be undone. Scripts are never asked.
+/// The one rule for changes that destroy records or access:
+///
+/// | the command line | at a terminal | elsewhere |
+/// | --- | --- | --- |
+/// | names what is destroyed | asks | goes on |
+/// | does not name it | asks | fails |
+/// | has `--yes` | goes on | goes on |
 package enum Confirmation {
-    package static let option = CommandOption("yes", .flag, summary: "do not ask before records are deleted")
-
-    /// A terminal delivers one line of at most this length with each read.
-    private static let lineByteCount = 4096
-
-    package static func isWanted(_ command: ParsedCommand) -> Bool {
-        !command.flag(option.name) && SequentialInput.standard.isTerminal && StandardStream.error.isTerminal
-    }
+    package static let option = CommandOption("yes", .flag, summary: "accept the loss without a question")
 
     /// What a change destroys.
     package enum Loss {
@@ -21,14 +20,48 @@ package enum Confirmation {
         case unnamed
     }
 
-    /// Call this after the change has been shown, and before any part of it is made.
-    /// - Throws: if the answer is no, or if nobody can be asked about an unnamed loss and `--yes` is missing.
-    package static func require(_ loss: Loss, _ command: ParsedCommand) throws {
-        if isWanted(command) { return try ask() }
-        guard loss == .named || command.flag(option.name) else {
-            throw CommandFailure("nothing was changed; add --yes to accept this loss")
+    /// A terminal delivers one line of at most this length with each read.
+    private static let lineByteCount = 4096
+
+    /// Runs a command that has `--dry-run` and `--json`. If the command needs consent, its dry run first
+    /// shows the effect on the standard error.
+    /// - Parameter body: returns whether everything has succeeded. Its time-out must begin when it is called.
+    package static func run(
+        _ loss: Loss, _ command: ParsedCommand, _ output: Output,
+        _ body: (ParsedCommand, Output) async throws -> Bool
+    ) async throws -> Bool {
+        if !command.isDryRun, needsConsent(loss, command) {
+            let preview = Output(to: .error)
+            let dryRun = command.withFlag(DryRun.option.name, true).withFlag(ClientOptions.json.name, false)
+            let isClean = try await body(dryRun, preview)
+            // Nothing that the command line names exists.
+            if preview.isUnused { return isClean }
+            try preview.flush()
+            try require(loss, command)
         }
+        return try await body(command, output)
     }
+
+    /// Call this before any part of the change is made.
+    /// - Parameter effect: lines that describe the change, unless the caller has shown it already.
+    /// - Throws: if the answer is no, or if nobody can be asked about an unnamed loss and `--yes` is missing.
+    package static func require(_ loss: Loss, _ command: ParsedCommand, effect: [String] = []) throws {
+        guard needsConsent(loss, command) else { return }
+        for line in effect { Terminal.complain(line) }
+        guard hasTerminal else { throw CommandFailure("nothing was changed; add --yes to accept this") }
+        try ask()
+    }
+
+    private static func needsConsent(_ loss: Loss, _ command: ParsedCommand) -> Bool {
+        !command.flag(option.name) && (loss == .unnamed || hasTerminal)
+    }
+
+    private static var hasTerminal: Bool {
+        CommandHost.current.ownsProcess && SequentialInput.standard.isTerminal
+            && StandardStream.error.isTerminal
+    }
+
+    package static func isWanted(_ command: ParsedCommand) -> Bool { needsConsent(.named, command) }
 
     /// - Throws: unless the answer is yes.
     package static func ask() throws {

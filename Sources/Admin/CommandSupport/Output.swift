@@ -10,14 +10,20 @@ public final class Output {
 
     private let buffer = IOBuffer(byteCount: 2 * blockByteCount)
     private var filled = 0
+    private let stream: StandardStream
+    /// Whether nothing has been written yet.
+    private(set) var isUnused = true
 
-    public init() {}
+    public init() { stream = .output }
+
+    init(to stream: StandardStream) { self.stream = stream }
 
     /// Writes one line. Control characters are escaped, since names in it may come from any client.
     public func line(_ text: String) throws { try write(Array((escapingControls(text) + "\n").utf8)) }
 
     /// Writes bytes as they are: records, and tables, which have escaped their cells.
     public func write(_ bytes: [UInt8]) throws {
+        isUnused = false
         var written = 0
         while written < bytes.count {
             let count = min(bytes.count - written, buffer.byteCount - filled)
@@ -28,11 +34,11 @@ public final class Output {
         }
     }
 
-    /// Writes the buffered bytes to the standard output.
+    /// Writes the buffered bytes.
     public func flush() throws {
         let count = filled
         filled = 0
-        if count > 0 { try CommandHost.current.write(buffer, byteCount: count, to: .output) }
+        if count > 0 { try CommandHost.current.write(buffer, byteCount: count, to: stream) }
     }
 
     /// Writes one JSON object as a line.

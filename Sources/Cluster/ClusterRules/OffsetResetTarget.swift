@@ -18,14 +18,17 @@ public enum OffsetResetTarget: Sendable, Equatable {
         return Timestamp(max(time.rawValue, 0))
     }
 
+    /// Whether the target counts from the committed offset, so that a partition without one is refused.
+    public var isRelative: Bool { if case .shift = self { true } else { false } }
+
     /// Finds the new offset of one partition, which always lies within its log.
     /// - Parameters:
-    ///   - committed: nil if the group has no offset. A shift then counts from the log start offset.
+    ///   - committed: nil if the group has no offset.
     ///   - start: the log start offset.
     ///   - end: the high watermark, as in Kafka's tools.
     ///   - lookedUp: the leader's response for `lookupTimestamp`, which is -1 if all records are older.
-    /// - Returns: nil if a response that the target needs is missing. The partition must then keep its
-    ///   offset: a guess could skip records.
+    /// - Returns: nil if a response or a committed offset that the target needs is missing. The partition
+    ///   must then stay as it is: a guess could skip or repeat records.
     public func change(committed: Offset?, start: Offset?, end: Offset?, lookedUp: Offset?) -> OffsetChange? {
         guard let start, let end else { return nil }
         let wanted: Offset
@@ -36,7 +39,9 @@ public enum OffsetResetTarget: Sendable, Equatable {
         case .time:
             guard let lookedUp else { return nil }
             wanted = lookedUp.rawValue < 0 ? end : lookedUp
-        case .shift(let count): wanted = Offset((committed ?? start).rawValue.addingSaturated(count))
+        case .shift(let count):
+            guard let committed else { return nil }
+            wanted = Offset(committed.rawValue.addingSaturated(count))
         }
         func clamped(_ offset: Offset) -> Offset { min(max(offset, start), end) }
         let to = clamped(wanted)

@@ -29,6 +29,14 @@ public struct ParsedCommand: Sendable {
     /// Whether a flag is set.
     public func flag(_ name: String) -> Bool { !given(name).isEmpty }
 
+    /// The same command line with a flag added or removed.
+    package func withFlag(_ name: String, _ isSet: Bool) -> ParsedCommand {
+        var changed = values
+        changed[option(name).name] = isSet ? ["true"] : nil
+        return ParsedCommand(
+            path: path, arguments: arguments, program: program, options: options, values: changed)
+    }
+
     /// Whether an option was given, as opposed to left at its default.
     public func has(_ name: String) -> Bool { !given(name).isEmpty }
 

@@ -22,7 +22,14 @@ enum AclCommand {
             run = { admin, output in try await add(entry, command, admin, output) }
         case .remove:
             let query = try query(command, host)
-            run = { admin, output in try await remove(query, command, admin, output) }
+            return try await ClientOptions.withOutput(command) { client, output in
+                let body = { (command: ParsedCommand, output: Output) async throws -> Bool in
+                    try await remove(query, command, Admin(client, command), output) == 0
+                }
+                // An entry that the command line spells out can be added again from the same words.
+                if query.operation != nil, query.resource != nil { return try await body(command, output) }
+                return try await Confirmation.run(.unnamed, command, output, body)
+            }
         case .check:
             let check = try AclCheck(command)
             run = { admin, output in try await check.run(admin, output) }
@@ -69,7 +76,7 @@ enum AclCommand {
                 ], notes: AclArguments.notes),
             CommandDescription(
                 name: "remove", summary: "Removes access control entries.",
-                options: [hostOption, deny, dryRun],
+                options: [hostOption, deny, dryRun, Confirmation.option],
                 arguments: CommandArguments(AclArguments.placeholder, count: 3...3, "see below"),
                 examples: [
                     CommandExample("dmq acl remove alice read 'topic:events-*'", "removes one entry"),

@@ -1,11 +1,12 @@
 internal import ClusterBackup
+internal import ClusterTools
 internal import CommandSupport
 internal import SystemIO
 internal import TextFormats
 
 /// Shows the progress of a backup or restore.
 final class ProgressLine {
-    private let clock = SystemClock()
+    private let clock = CommandHost.current.clock
     private let line = StatusLine(logSeconds: 60)
     /// Nil until copying begins.
     private var start: UInt64?

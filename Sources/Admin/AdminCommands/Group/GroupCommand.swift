@@ -91,8 +91,7 @@ enum GroupCommand {
                     CommandOption(
                         "share", .flag, summary: "if the group does not exist, create a share group"),
                     CommandOption("execute", .flag, summary: "change the offsets"),
-                    CommandOption(
-                        "dry-run", .flag, summary: "only show the new offsets, even with --execute"),
+                    DryRun.despiteExecute,
                 ],
                 arguments: CommandArguments(
                     "GROUP", count: 0...1, "ID of the group; none for all in the file"),

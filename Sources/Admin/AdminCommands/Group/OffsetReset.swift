@@ -32,7 +32,7 @@ struct OffsetReset {
     private let target: Target
     private let choice: PartitionChoice
 
-    private var executes: Bool { command.flag("execute") && !command.isDryRun }
+    private var executes: Bool { command.executes }
 
     init(_ command: ParsedCommand, _ client: Client, _ output: Output) throws {
         self.command = command
@@ -84,10 +84,7 @@ struct OffsetReset {
         var plans: [OffsetPlan] = []
         // All groups are planned first, so that an error in one changes none.
         for group in groups { plans.append(try await plan(group, &problems)) }
-        if case .file(let file) = target, plans.allSatisfy(\.positions.isEmpty) {
-            let whose = command.arguments.first.map { "group \($0) and " } ?? ""
-            throw CommandFailure("\(file.name) has no offsets for \(whose)\(choice)")
-        }
+        if case .file(let file) = target { try reportUnusedLines(of: file, plans) }
         guard executes else {
             try show(plans.flatMap { plan in plan.positions.map { ($0, plan.stored[$0.partition]) } })
             for problem in problems { Terminal.complain(problem) }
@@ -106,6 +103,16 @@ struct OffsetReset {
             return !done.isEmpty
         }
         return problems.isEmpty
+    }
+
+    /// - Throws: if no line of the file is for the chosen group and partitions.
+    private func reportUnusedLines(of file: OffsetFile, _ plans: [OffsetPlan]) throws {
+        let chosen = (command.arguments.first.map { "group \($0) and " } ?? "") + "\(choice)"
+        let usedCount = plans.reduce(0) { $0 + $1.positions.count }
+        if usedCount == 0 { throw CommandFailure("\(file.name) has no offsets for \(chosen)") }
+        guard usedCount < file.offsetCount else { return }
+        let skipped = counted(file.offsetCount - usedCount, "line")
+        Terminal.complain("warning: skipped \(skipped) of \(file.name); the command is only for \(chosen)")
     }
 
     // MARK: Planning
@@ -143,6 +150,11 @@ struct OffsetReset {
         _ partitions: [TopicPartition], to target: OffsetResetTarget, _ plan: inout OffsetPlan,
         _ problems: inout [String]
     ) async throws {
+        if target.isRelative, let missing = partitions.first(where: { plan.stored[$0] == nil }) {
+            throw CommandFailure(
+                "\(missing) has no committed offset that --shift-by could start from; "
+                    + "name the other partitions with --topic TOPIC:PARTITION,...; nothing was changed")
+        }
         var unavailable = Unavailable()
         for change in try await client.planReset(of: partitions, to: target, from: plan.stored, &unavailable)
         {

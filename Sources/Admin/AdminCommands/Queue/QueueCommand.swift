@@ -25,7 +25,10 @@ struct QueueCommand {
             case .list: try await run.list()
             case .describe: try await run.describe()
             case .work: try await WorkCommand.run(command, client)
-            case .delete: try await QueueDeletion(command: command, client: client, output: output).run()
+            case .delete:
+                try await Confirmation.run(.named, command, output) {
+                    try await QueueDeletion(command: $0, client: client, output: $1).run()
+                }
             case .purge: try await run.purge()
             case .deadLetters: try await letters.show()
             case .redrive: try await letters.redrive()

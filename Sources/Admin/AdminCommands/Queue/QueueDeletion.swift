@@ -18,6 +18,7 @@ struct QueueDeletion {
             CommandOption(
                 "keep-topics", .flag, summary: "the topics stay, and no longer belong to the queue"),
             CommandOption("if-exists", .flag, summary: "a missing queue is not an error"), DryRun.option,
+            Confirmation.option,
         ], arguments: .queueName,
         examples: [
             CommandExample("dmq queue delete jobs --dry-run", "names what would go, and what would stay")

@@ -15,7 +15,7 @@ enum SchemaDeletion {
             VersionChoice.option("version", "only this version [all]"),
             CommandOption(
                 "permanent", .flag, summary: "remove what is soft-deleted; records can become unreadable"),
-            DryRun.option,
+            DryRun.option, Confirmation.option,
         ], arguments: SchemaCommand.subject,
         examples: [CommandExample("dmq schema delete orders-value --version latest", "takes a version back")],
         notes: ["A dry run does not look at the mode, or for schemas that refer to the versions."])
@@ -40,6 +40,10 @@ enum SchemaDeletion {
             path += ["versions", "\(version.number)"]
         }
         if !command.isDryRun {
+            if isPermanent {
+                let effect = "this deletes \(name) for good; records that use it can become unreadable"
+                try Confirmation.require(.named, command, effect: [effect])
+            }
             try await registry.call(
                 "DELETE", path, flags: ["permanent": isPermanent],
                 tolerating: [.subjectSoftDeleted, .versionSoftDeleted, .subjectNotFound, .versionNotFound])

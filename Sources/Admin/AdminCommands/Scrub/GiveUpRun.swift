@@ -22,7 +22,7 @@ struct GiveUpRun {
     private let command: ParsedCommand
     private let choice: PartitionChoice
 
-    private var executes: Bool { command.flag("execute") }
+    private var executes: Bool { command.executes }
 
     init(_ command: ParsedCommand, partitions: String) throws(CommandLineError) {
         self.command = command
@@ -43,6 +43,11 @@ struct GiveUpRun {
             guard warnings.isEmpty || command.flag("force") else {
                 throw CommandFailure("nothing was given up; start those replicas, or add --force")
             }
+            let effect = replicas.map { replica in
+                "\(replica.partition) on broker \(replica.node): this drops "
+                    + replica.ranges.map(offsetText).joined(separator: ", ")
+            }
+            try Confirmation.require(.named, command, effect: effect)
         }
         // Several replicas may lack the same records.
         var lost: [TopicPartition: RangeSet<Int64>] = [:]

@@ -20,6 +20,7 @@ struct ScrubRun {
                 summary: "show the damaged records to give up"),
             CommandOption("execute", .flag, summary: "with --give-up: drop those records for good"),
             CommandOption("force", .flag, summary: "also for internal topics, or if a copy cannot be asked"),
+            DryRun.despiteExecute, Confirmation.option,
         ],
         examples: [
             CommandExample("dmq cluster scrub", "after a disk has shown errors"),
@@ -44,7 +45,7 @@ struct ScrubRun {
                     option: "the option beside --give-up", value: "--status", reason: "give one of them")
             }
             giveUp = try GiveUpRun(command, partitions: text)
-        } else if command.flag("execute") || command.flag("force") {
+        } else if ["execute", "force", "dry-run"].contains(where: command.flag) {
             throw .missingOption("--give-up", expected: "TOPIC:PARTITION")
         } else {
             giveUp = nil

@@ -46,7 +46,7 @@ struct SetAsideCommand {
                 options: [
                     CommandOption("execute", .flag, summary: "remove the folders, instead of naming them"),
                     CommandOption("all", .flag, summary: "also folders whose records restore leaves out"),
-                    Confirmation.option,
+                    DryRun.despiteExecute, Confirmation.option,
                 ],
                 arguments: CommandArguments("TOPIC[:PARTITION]", count: 1...Int.max, "the topics"),
                 examples: [CommandExample("dmq set-aside discard events --execute", "on all brokers")],
@@ -162,11 +162,15 @@ struct SetAsideCommand {
             Terminal.complain(
                 "\(group.partition): left out \(ids): \(reason); discard --all removes them too")
         }
-        let executes = command.flag("execute")
+        let executes = command.executes
         if !isJSON, plan.spared.isEmpty || !plan.chosen.isEmpty { try list(plan.chosen.flatMap(\.folders)) }
         let lossesKept = plan.spared.flatMap { $0.group.folders }.filter(\.entry.isLoss)
+        let offers = Self.restoreOffers(plan)
         if executes {
-            if Confirmation.isWanted(command), try offerRestore(plan) { try Confirmation.ask() }
+            // A topic's name does not tell which records have no other copy.
+            let loss: Confirmation.Loss = command.has("id") ? .named : .unnamed
+            try output.flush()
+            if !offers.isEmpty { try Confirmation.require(loss, command, effect: offers) }
             // The folders that tell of the topic's restore may go now, and a second run must decide the same.
             await noteRestore(of: lossesKept.filter { $0.stage == .untouched }, isFinished: false)
         }
@@ -177,7 +181,8 @@ struct SetAsideCommand {
             try output.flush()
         }
         if !isJSON, !plan.chosen.isEmpty {
-            if !executes { _ = try offerRestore(plan) }
+            try output.flush()
+            for offer in offers where !executes { Terminal.complain(offer) }
             try output.line(
                 executes
                     ? "\(counted(plan.chosen.flatMap(\.folders).count, "folder")) discarded"
@@ -186,16 +191,13 @@ struct SetAsideCommand {
         return !executes || plan.spared.isEmpty || lossesKept.isEmpty && !plan.chosen.isEmpty
     }
 
-    /// - Returns: whether any records would go that a restore could save.
-    private func offerRestore(_ plan: DiscardPlan) throws -> Bool {
-        try output.flush()
-        for group in plan.chosen {
-            guard let line = group.restoreCommand else { continue }
+    /// A line for each partition whose discarded records a restore could save.
+    private static func restoreOffers(_ plan: DiscardPlan) -> [String] {
+        plan.chosen.compactMap { group -> String? in
+            guard let line = group.restoreCommand else { return nil }
             let records = group.unrestoredCount.map { counted($0, "record") } ?? "its records"
-            Terminal.complain(
-                "\(group.partition): no restore is known of \(records); to save them, run \(line)")
+            return "\(group.partition): no restore is known of \(records); to save them, run \(line)"
         }
-        return plan.chosen.contains { $0.restoreCommand != nil }
     }
 
     private func show(_ group: DiscardPlan.Group, isDiscarded: Bool) throws {

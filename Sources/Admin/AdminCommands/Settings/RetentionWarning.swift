@@ -2,15 +2,16 @@ import Base
 internal import ClusterTools
 internal import CommandLineKit
 internal import CommandSupport
-import DMQClient
+@_spi(Commands) import DMQClient
 internal import KafkaProtocol
 import RecordFormat
 internal import Settings
 
-/// Says how many records a change of settings would delete, and at a terminal asks before it is made.
+/// Says how many records a change of settings would delete, and requires consent to their loss.
 enum RetentionWarning {
     /// A default may concern thousands of topics.
     private static let lineLimit = 20
+    private static let topicsPerRequest = 500
 
     /// - Parameter resources: topics, or one other resource.
     /// - Throws: if the change is not confirmed.
@@ -18,10 +19,11 @@ enum RetentionWarning {
         _ changes: [(name: String, change: ConfigChange)], of resources: [ConfigResource],
         _ command: ParsedCommand, _ client: Client
     ) async throws {
-        if try await preview(changes, of: resources, command, client) { try Confirmation.ask() }
+        guard try await preview(changes, of: resources, command, client) else { return }
+        try Confirmation.require(.unnamed, command)
     }
 
-    /// - Returns: whether the user must be asked before the change.
+    /// - Returns: whether the change needs consent.
     static func preview(
         _ changes: [(name: String, change: ConfigChange)], of resources: [ConfigResource],
         _ command: ParsedCommand, _ client: Client
@@ -32,18 +34,18 @@ enum RetentionWarning {
         }
         if values.isEmpty { return false }
         let admin = Admin(client, command)
-        guard command.isDryRun || Confirmation.isWanted(command) else {
-            // A script gets the counts for its log, and does not depend on them.
-            _ = try? await show(changes, values, of: resources, admin.counting(for: command))
+        if command.flag(Confirmation.option.name), !command.isDryRun {
+            // The counts are only for the log, so the change does not depend on them.
+            _ = try? await show(changes, values, of: resources, command, admin.counting(for: command))
             return false
         }
-        return try await show(changes, values, of: resources, admin) && !command.isDryRun
+        return try await show(changes, values, of: resources, command, admin) && !command.isDryRun
     }
 
     /// - Returns: whether any records may be deleted.
     private static func show(
         _ changes: [(name: String, change: ConfigChange)], _ values: [(name: String, value: String?)],
-        of resources: [ConfigResource], _ admin: Admin
+        of resources: [ConfigResource], _ command: ParsedCommand, _ admin: Admin
     ) async throws -> Bool {
         var (scope, names) = (ProposedSettings.Scope.topic, [String]())
         for resource in resources {
@@ -58,8 +60,12 @@ enum RetentionWarning {
         if scope == .topic, names.isEmpty { return false }
         let described = try await admin.describeTopics(scope == .topic ? names : nil)
         let topics = described.values.compactMap { try? $0.get() }.sorted { $0.name < $1.name }
-        let reports = await admin.leaderReports(of: topics, question: [ProposedSettings(scope, values).field])
-        var lines = names.filter { (try? described[$0]?.get()) == nil }.map {
+        let unseen = names.filter { (try? described[$0]?.get()) == nil }
+        let atRisk = await topicsAtRisk(topics.map(\.name) + unseen, from: values, scope, admin)
+        // Brokers may differ in their defaults, so the leaders are asked in any case.
+        let reports = await (atRisk.isEmpty ? admin.counting(for: command) : admin).leaderReports(
+            of: topics, question: [ProposedSettings(scope, values).field])
+        var lines = unseen.filter(atRisk.contains).map {
             "topic \($0): its records cannot be counted, and may be deleted"
         }
         var total = EndangeredRecords()
@@ -67,18 +73,44 @@ enum RetentionWarning {
             var records = EndangeredRecords()
             for partition in topic.partitions {
                 let fields = reports[TopicPartition(topic: topic.name, partition: partition.partition)]
-                records.add(fields.flatMap { EndangeredRecords($0) })
-                total.add(fields.flatMap { EndangeredRecords($0) })
+                let report = fields.flatMap { EndangeredRecords($0) }
+                guard report != nil || atRisk.contains(topic.name) else { continue }
+                records.add(report)
+                total.add(report)
             }
             if records != EndangeredRecords() { lines.append("topic \(topic.name): \(text(records))") }
         }
         for line in lines.prefix(lineLimit) { Terminal.complain(line) }
         if lines.count > lineLimit { Terminal.complain("in all \(lines.count) topics: \(text(total))") }
         var reachesLosses = false
-        if values.contains(where: { RemovalPolicy.limitsAge($0.name) }) {
-            reachesLosses = await showLosses(of: topics.map(\.name), admin)
+        if !atRisk.isEmpty, values.contains(where: { RemovalPolicy.limitsAge($0.name) }) {
+            reachesLosses = await showLosses(of: topics.map(\.name).filter(atRisk.contains), admin)
         }
         return !lines.isEmpty || reachesLosses
+    }
+
+    /// The topics that may keep less with the new values. The other topics need no counts, which Kafka and
+    /// partitions without a leader cannot give.
+    private static func topicsAtRisk(
+        _ topics: [String], from values: [(name: String, value: String?)], _ scope: ProposedSettings.Scope,
+        _ admin: Admin
+    ) async -> Set<String> {
+        func mayRemoveMore(_ entries: [ConfigEntry]) -> Bool {
+            values.contains { name, value in
+                RemovalPolicy.mayRemoveMore(name, value) { key in entries.first { $0.name == key }?.value }
+            }
+        }
+        guard mayRemoveMore([]) else { return [] }
+        var atRisk = Set(topics)
+        // The broker that describes a topic may have other defaults than the broker that is changed.
+        if case .broker(.some) = scope { return atRisk }
+        for portion in topics.portions(ofAtMost: topicsPerRequest, weight: { _ in 1 }) {
+            let described = (try? await admin.describeSettings(ofTopics: portion)) ?? []
+            for case (let topic, .success(let entries)) in described where !mayRemoveMore(entries) {
+                atRisk.remove(topic)
+            }
+        }
+        return atRisk
     }
 
     /// The limit of age also removes set-aside records, of which the leaders know nothing.

@@ -17,7 +17,12 @@ enum TokenCommand {
             let admin = Admin(client, command)
             switch action {
             case .create: try await create(command, admin, output)
-            case .renew, .expire: try await move(renews: action == .renew, command, admin, output)
+            case .renew: try await move(renews: true, command, admin, output)
+            case .expire:
+                return try await Confirmation.run(.named, command, output) {
+                    try await move(renews: false, $0, Admin(client, $0), $1)
+                    return true
+                }
             case .list: try await list(command, admin, output)
             }
             return true
@@ -57,7 +62,7 @@ enum TokenCommand {
                 name: "expire", summary: "Ends a token. Connections that use it end with it.",
                 options: [
                     CommandOption("for", .duration, summary: "how long it remains valid [not at all]"),
-                    DryRun.option,
+                    DryRun.option, Confirmation.option,
                 ],
                 arguments: id),
         ])

@@ -17,7 +17,7 @@ struct DeletedTopics {
         ])
     static let purgeDescription = CommandDescription(
         name: "purge", summary: "Removes deleted topics for good, which frees their names and space.",
-        options: [DryRun.option], arguments: TopicCommand.names)
+        options: [DryRun.option, Confirmation.option], arguments: TopicCommand.names)
 
     let command: ParsedCommand
     let admin: Admin

@@ -25,11 +25,24 @@ enum TopicCommand {
             case .list: return try await list(command, admin, output)
             case .describe: return try await TopicReport(command, admin, client, output).run()
             case .alter: return try await alter(command, client, output)
-            case .trim: return try await TopicTrim(command, client, output).run()
+            case .trim:
+                return try await Confirmation.run(.named, command, output) {
+                    try await TopicTrim($0, client, $1).run()
+                }
+            case .electLeaders where command.flag("unclean"):
+                return try await Confirmation.run(command.arguments.isEmpty ? .unnamed : .named, command, output) {
+                    try await LeaderElection.run($0, Admin(client, $0), $1)
+                }
             case .electLeaders: return try await LeaderElection.run(command, admin, output)
-            case .delete: return try await TopicDeletion.run(command, admin, output)
+            case .delete:
+                return try await Confirmation.run(.named, command, output) {
+                    try await TopicDeletion.run($0, Admin(client, $0), $1)
+                }
             case .undelete: return try await deleted.undelete()
-            case .purge: return try await deleted.purge()
+            case .purge:
+                return try await Confirmation.run(.named, command, output) {
+                    try await DeletedTopics(command: $0, admin: Admin(client, $0), output: $1).purge()
+                }
             }
         }
     }
@@ -105,7 +118,7 @@ enum TopicCommand {
                     CommandOption(
                         "unclean", .flag,
                         summary: "elect any replica if none is in sync; records that it is missing are lost"),
-                    DryRun.option,
+                    DryRun.option, Confirmation.option,
                 ], arguments: CommandArguments("TOPIC", count: 0...10_000, "names of topics; none for all"),
                 examples: [CommandExample("dmq topic elect-leaders", "after brokers were restarted")]),
             TopicDeletion.description, DeletedTopics.undeleteDescription, DeletedTopics.purgeDescription,

@@ -10,7 +10,7 @@ enum TopicDeletion {
         name: "delete", summary: "Deletes topics with all their records.",
         options: [
             CommandOption("if-exists", .flag, summary: "a missing topic is not an error"),
-            DryRun.option, InternalTopics.force,
+            DryRun.option, InternalTopics.force, Confirmation.option,
         ], arguments: TopicCommand.names)
 
     /// - Returns: whether all topics were deleted.

@@ -23,7 +23,7 @@ struct TopicTrim {
             CommandOption(
                 "whole-segments", .flag, summary: "of those, only the records whose files can be deleted"),
             CommandOption("dry-run", .flag, summary: "show the offsets and the space, and delete nothing"),
-            InternalTopics.force,
+            InternalTopics.force, Confirmation.option,
         ],
         arguments: CommandArguments("TOPIC", count: 1...1000, "topics, or partitions as in events:0,3"),
         examples: [

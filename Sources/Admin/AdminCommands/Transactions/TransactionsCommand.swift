@@ -19,7 +19,8 @@ enum TransactionsCommand {
             case .list: try await list(command, Admin(client, command), output)
             case .describe: try await describe(command, Admin(client, command), output)
             case .findHanging: try await HangingTransactions(command, client, output).run()
-            case .abort: try await abort(command, Admin(client, command), output)
+            case .abort:
+                try await Confirmation.run(.named, command, output) { try await abort($0, Admin(client, $0), $1) }
             }
         }
     }
@@ -73,7 +74,7 @@ enum TransactionsCommand {
                     CommandOption(
                         "coordinator-epoch", .integer(0...Int(Int32.max)), placeholder: "EPOCH",
                         default: "0", summary: "the epoch of the coordinator, with --producer-id"),
-                    DryRun.option,
+                    DryRun.option, Confirmation.option,
                 ],
                 examples: [
                     CommandExample(

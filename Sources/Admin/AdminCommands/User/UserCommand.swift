@@ -21,15 +21,19 @@ enum UserCommand {
             switch action {
             case .add:
                 try await checkAbsence(of: name, admin)
-                try await set(mechanisms(command), name, command, admin)
+                try await set(mechanisms(command), name, command, client)
                 try output.line("user \(name) added")
             case .setPassword:
                 let known = try await user(name, admin).credentials.keys
-                try await set(known.sorted { $0.rawValue < $1.rawValue }, name, command, admin)
+                try await set(known.sorted { $0.rawValue < $1.rawValue }, name, command, client)
                 try output.line("password of user \(name) changed")
             case .remove:
                 let found = try await user(name, admin)
-                if !command.isDryRun { try await remove(found, admin) }
+                if !command.isDryRun {
+                    try Confirmation.require(.named, command, effect: ["this removes user \(name)"])
+                    // The time-out begins after the answer.
+                    try await remove(found, Admin(client, command))
+                }
                 try output.line("user \(name) \(command.outcome("removed"))")
             case .list: try await list(admin, output, asJSON: command.flag("json"))
             }
@@ -65,7 +69,7 @@ enum UserCommand {
                 options: [PasswordInput.option, iterations], arguments: name),
             CommandDescription(
                 name: "remove", summary: "Removes a user. Connections that it has open go on.",
-                options: [DryRun.option], arguments: name),
+                options: [DryRun.option, Confirmation.option], arguments: name),
         ])
 
     private static func mechanisms(_ command: ParsedCommand) -> [ScramMechanism] {
@@ -88,9 +92,11 @@ enum UserCommand {
 
     /// Each mechanism takes a request of its own: Kafka allows one change of a user in each.
     private static func set(
-        _ mechanisms: [ScramMechanism], _ name: String, _ command: ParsedCommand, _ admin: Admin
+        _ mechanisms: [ScramMechanism], _ name: String, _ command: ParsedCommand, _ client: Client
     ) async throws {
         let password = try PasswordInput.read(command, for: name)
+        // The time-out begins after the password has been typed.
+        let admin = Admin(client, command)
         for mechanism in mechanisms {
             try await admin.setPassword(
                 password, of: name, mechanism, iterations: command.integer(iterations.name))

@@ -169,6 +169,11 @@ enum GroupOffsetEndpoints {
         }
         let old = Dictionary(
             committed.map { ($0.partition, Offset($0.offset)) }, uniquingKeysWith: { first, _ in first })
+        if target.isRelative, let missing = places.first(where: { old[$0] == nil }) {
+            throw .badRequest(
+                "\(missing) has no committed offset that a shift could start from.",
+                hint: "Name a partition that has one.")
+        }
         return places.compactMap { place in
             target.change(
                 committed: old[place], start: starts[place], end: ends[place], lookedUp: timed[place]

@@ -49,6 +49,8 @@ package struct OffsetFile: Sendable {
     private(set) var entries: NameDictionary<[(line: Int, position: GroupPosition)]> = [:]
 
     package var groups: [String] { entries.keys.sorted() }
+    /// The number of lines with an offset. Repeated lines count once.
+    package var offsetCount: Int { entries.values.reduce(0) { $0 + $1.count } }
 
     // MARK: Writing
 

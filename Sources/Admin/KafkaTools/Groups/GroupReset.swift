@@ -140,7 +140,7 @@ struct GroupReset {
             arguments.has("all-topics")
             ? try await ExistingPartitions(stored.keys.inOrder(), Admin(client)).existing
             : try await choice.partitions(client)
-        if case .shift = target, let missing = partitions.first(where: { stored[$0] == nil }) {
+        if target.isRelative, let missing = partitions.first(where: { stored[$0] == nil }) {
             throw ToolError.usage("\(missing) has no committed offset that --shift-by could start from")
         }
         var unavailable = Unavailable()

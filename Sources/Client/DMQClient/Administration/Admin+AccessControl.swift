@@ -121,7 +121,8 @@ extension Admin {
                     host: $0.host.text, operation: $0.operationCode, permissionType: $0.permissionCode)
             })
         let versions = Self.oldestVersion...CreateACLsRequest.versions.upperBound
-        return try await ask(request, versions: versions) { response, broker in
+        return try await askController(request, versions: versions, codes: { $0.results.map(\.errorCode) }) {
+            response, broker in
             response.results.map {
                 outcome(.createACLs, broker, "access control entries", $0.errorCode, $0.errorMessage)
             }

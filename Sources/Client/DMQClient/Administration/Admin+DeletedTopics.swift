@@ -14,7 +14,9 @@ extension Admin {
     /// Brings a deleted topic back.
     package func undeleteTopic(_ name: String) async throws(ClientError) {
         let request = KeptTopic.undeleteRequest(name, milliseconds: milliseconds)
-        try await ask(request, versions: 5...CreateTopicsRequest.versions.upperBound) { response, broker in
+        let versions = 5...CreateTopicsRequest.versions.upperBound
+        try await askController(request, versions: versions, codes: { $0.topics.map(\.errorCode) }) {
+            response, broker in
             let (code, message) = (response.topics.first?.errorCode, response.topics.first?.errorMessage)
             // A server that does not know the question takes it for a bad creation.
             if code == .invalidPartitions || code == .topicAlreadyExists {
@@ -28,7 +30,9 @@ extension Admin {
     /// Removes a deleted topic for good.
     package func purge(_ topic: KeptTopic) async throws(ClientError) {
         let request = KeptTopic.purgeRequest([topic.id], milliseconds: milliseconds)
-        try await ask(request, versions: 6...DeleteTopicsRequest.versions.upperBound) { response, broker in
+        let versions = 6...DeleteTopicsRequest.versions.upperBound
+        try await askController(request, versions: versions, codes: { $0.responses.map(\.errorCode) }) {
+            response, broker in
             let found = response.responses.first
             return outcome(
                 .deleteTopics, broker, "topic \(topic.name)", found?.errorCode ?? .unknownServerError,

@@ -107,6 +107,29 @@ public struct Admin: Sendable {
         }
     }
 
+    /// Sends the controller a request whose response has an error code only for each item. The request is
+    /// repeated while no controller is active, unless an item has succeeded.
+    /// - Parameter read: gets the last response, also if that response is a refusal.
+    @_semantics("optimize.sil.specialize.generic.never")
+    func askController<Request: RequestMessage, Value: Sendable>(
+        _ request: Request, versions: ClosedRange<Int16> = Request.versions,
+        adapt: (@Sendable (inout Request, Int16) -> Void)? = nil,
+        codes: @escaping @Sendable (Request.Response) -> [ErrorCode],
+        _ read: @escaping @Sendable (Request.Response, String) -> Value
+    ) async throws(ClientError) -> Value {
+        let limits = limits
+        let refusal: @Sendable (Request.Response, String) -> ClientError? = { response, broker in
+            let found = codes(response)
+            guard found.contains(.notController), !found.contains(ErrorCode.none) else { return nil }
+            return Self.failure(Request.apiKey, broker, "the cluster", .notController, nil)
+        }
+        return try await client.perform { core, completion in
+            core.call(
+                request, to: .controller, versions: versions, adapt: adapt, limits: limits, refusal: refusal
+            ) { result in completion(result.map { read($0.body, $0.node) }) }
+        }
+    }
+
     // MARK: Topics
 
     /// Creates topics.
@@ -167,7 +190,9 @@ public struct Admin: Sendable {
             // Earlier versions have no tagged fields.
             request.unknownTaggedFields = version >= 5 ? [token] : []
         }
-        return try await ask(request, versions: versions, adapt: adapt) { response, broker in
+        return try await askController(
+            request, versions: versions, adapt: adapt, codes: { $0.topics.map(\.errorCode) }
+        ) { response, broker in
             Dictionary(
                 response.topics.map { found in
                     if found.errorCode == .none {
@@ -198,7 +223,8 @@ public struct Admin: Sendable {
         let request = DeleteTopicsRequest(
             topicNames: names, topics: names.map { DeleteTopicsRequest.DeleteTopicState(name: $0) },
             timeoutMilliseconds: milliseconds)
-        return try await ask(request, adapt: Self.adapt) { response, broker in
+        return try await askController(request, adapt: Self.adapt, codes: { $0.responses.map(\.errorCode) }) {
+            response, broker in
             Dictionary(
                 response.responses.compactMap { found -> (String, Result<TopicID, ClientError>)? in
                     guard let name = found.name else { return nil }
@@ -240,7 +266,8 @@ public struct Admin: Sendable {
             // Earlier versions have no tagged fields.
             request.unknownTaggedFields = isForced && version >= 2 ? [ForcedGrowthField.make()] : []
         }
-        return try await ask(request, adapt: adapt) { response, broker in
+        return try await askController(request, adapt: adapt, codes: { $0.results.map(\.errorCode) }) {
+            response, broker in
             Dictionary(
                 response.results.map { found in
                     (

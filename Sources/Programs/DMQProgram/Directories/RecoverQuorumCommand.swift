@@ -17,6 +17,7 @@ enum RecoverQuorumCommand {
         options: ServerSettings.options + [
             CommandOption("dry-run", .flag, summary: "only show what the node has, and what may be lost"),
             CommandOption("accept-loss", .flag, summary: "use a damaged metadata log up to its damage"),
+            Confirmation.option,
         ],
         examples: [
             CommandExample(
@@ -52,6 +53,7 @@ enum RecoverQuorumCommand {
                     "the quorum works, and node \(leader) leads it; nothing was changed"
                 )
             }
+            try Confirmation.require(.named, command, effect: facts(node, configuration.nodeID) + risks(node))
             try node.recover()
         }
         let output = Output()

@@ -20,7 +20,7 @@ package enum ClusterAccess {
             "client-property", short: "X", .text, placeholder: "NAME=VALUE", repeats: true,
             summary: "a client property, such as sasl.mechanism=PLAIN"),
         CommandOption(
-            "yes", .flag, summary: "do not ask before the cluster of the current profile is loaded"),
+            Confirmation.option.name, .flag, summary: "load the cluster of the current profile without a question"),
     ]
 
     /// For a command that only connects.
@@ -31,13 +31,13 @@ package enum ClusterAccess {
         return access
     }
 
-    /// Names the cluster that the current profile has chosen, which may be in production, and asks at a
-    /// terminal.
+    /// Names the cluster that the current profile has chosen, which may be in production, and requires
+    /// consent.
     static func announce(_ profile: String?, _ access: ClientConfiguration, _ command: ParsedCommand) throws {
         guard let profile else { return }
         let servers = access.bootstrapServers.joined(separator: ",")
         warn("this puts load on the cluster of the current profile \(quotedText(profile)), at \(servers)")
-        if Confirmation.isWanted(command) { try Confirmation.ask() }
+        try Confirmation.require(.unnamed, command)
     }
 
     /// The connections, the properties that remain for producers and consumers with the strongest last, and

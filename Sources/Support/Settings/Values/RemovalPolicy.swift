@@ -23,11 +23,37 @@ public struct RemovalPolicy: Sendable, Equatable {
     }
 
     /// Whether a change of this topic or broker setting can delete segments or begin compaction.
-    public static func dependsOn(_ name: String) -> Bool {
+    public static func dependsOn(_ name: String) -> Bool { topicSetting(name) != nil }
+
+    /// The topic setting that `name` is, or for which `name` gives the default.
+    private static func topicSetting(_ name: String) -> SettingDescriptor? {
         [
             TopicSettings.cleanupPolicy.descriptor, TopicSettings.retentionMilliseconds.descriptor,
             TopicSettings.retentionBytes.descriptor, TopicSettings.remoteStorageEnable.descriptor,
-        ].contains { $0.name == name || $0.synonyms.contains { $0.name == name } }
+        ].first { $0.name == name || $0.synonyms.contains { $0.name == name } }
+    }
+
+    /// Whether a new value of a topic or broker setting may remove records that a topic keeps so far. If
+    /// anything is unknown, the answer is yes.
+    /// - Parameters:
+    ///   - value: nil restores the default.
+    ///   - effective: the topic's present value of a topic setting.
+    public static func mayRemoveMore(_ name: String, _ value: String?, effective: (String) -> String?) -> Bool {
+        guard let setting = topicSetting(name) else { return false }
+        guard let value else { return true }
+        let new = setting.synonyms.first { $0.name == name }?.converted(value) ?? value
+        let old = effective(setting.name) ?? ""
+        switch setting.name {
+        case TopicSettings.remoteStorageEnable.name:
+            return Bool(settingText: new) != true && Bool(settingText: old) != false
+        case TopicSettings.cleanupPolicy.name:
+            let kept = [CleanupChoice](settingText: old) ?? []
+            return [CleanupChoice](settingText: new)?.allSatisfy(kept.contains) != true
+        default:
+            guard let limit = Int64(settingText: new) else { return true }
+            guard let former = Int64(settingText: old), former >= 0 else { return limit >= 0 }
+            return limit >= 0 && limit < former
+        }
     }
 
     /// Whether this topic or broker setting limits the age of records.
