@@ -268,7 +268,7 @@ def test_no_entry_locks_the_nodes_out(system):
     cluster.dmq(*re.search(r"dmq (acl add \S+ all cluster)", refusal)[1].split())
     cluster.dmq("acl", "add", "prometheus", "describe", "cluster")
     assert "ClusterAction" in cluster.dmq("acl", "add", "*", "all", "cluster", "--deny", status=1)
-    assert "ClusterAction" in cluster.dmq("acl", "remove", "ANONYMOUS", "any", "any", status=1)
+    assert "ClusterAction" in cluster.dmq("acl", "remove", "ANONYMOUS", "any", "any", "--yes", status=1)
     cluster.dmq("topic", "create", "events")
     cluster.fill(10)
 

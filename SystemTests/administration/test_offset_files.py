@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from clusters import SMALL_NODES
+from clusters import SMALL_NODES, http
 from commands import SAVED_FORMS
 from harness import SECURED
 from kafka_installation import KafkaInstallation
@@ -267,3 +267,22 @@ def test_files_are_exchanged_with_the_tool_of_kafka(system, site, request):
             site.dmq("group delete", *groups)
             reader(*choice, "--from-file", file, "--execute")
             assert [site.offsets(name) for name in groups] == [{0: 3, 1: 4}] * len(groups)
+
+
+def test_a_shift_is_refused_for_a_partition_without_an_offset(system):
+    site = Offsets(system)
+    site.load("g,t,0,5\n")
+    before = site.state("g")
+    site.dmq("group reset-offsets g --topic t --shift-by 1 --execute", status=1)
+    assert "t-1 has no committed offset" in site.errors and site.state("g") == before
+    body = {"to": "SHIFT", "value": 1, "topic": "t"}
+    status, answer = http(site.address, "/api/v1/groups/g/offsets/preview", body)
+    assert status == 400 and "t-1 has no committed offset" in str(answer)
+
+
+def test_the_lines_of_other_groups_and_partitions_are_counted(system):
+    site = Offsets(system)
+    site.load("g,t,0,5\nother,t,0,6\nother,t,1,7\n", "g")
+    assert "skipped 2 lines" in site.errors and not site.state("other")
+    site.dmq("group reset-offsets g --topic t:1 --from-file -", data=b"t,0,1\nt,1,2\n")
+    assert "skipped 1 line " in site.errors

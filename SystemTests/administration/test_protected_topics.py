@@ -150,7 +150,7 @@ def typed(site, line, answer):
     return at_terminal([site.system.dmq, *line.split(), "-b", site.address], answer)
 
 
-def test_a_terminal_is_asked_before_a_new_retention_deletes_records(system):
+def test_a_new_retention_that_deletes_records_needs_consent(system):
     site = Site(system, {"log.retention.check.interval.ms": 100})
     site.create(config={"segment.bytes": "1000"})
     for letter in "abcde":
@@ -163,6 +163,8 @@ def test_a_terminal_is_asked_before_a_new_retention_deletes_records(system):
     }.items():
         status, shown = typed(site, line, "")
         assert (status, effect in shown) == (1, True), shown
+        refusal = site.dmq(line, 1)
+        assert effect in refusal and "add --yes" in refusal
     assert typed(site, "topic alter t -c retention.ms=1d", "n")[0] == 0
     site.dmq("config set --broker all log.retention.ms=0")
     assert "deletes 5 records" in site.dmq("config set --topic t retention.ms= --dry-run")
@@ -171,8 +173,7 @@ def test_a_terminal_is_asked_before_a_new_retention_deletes_records(system):
     assert typed(site, "topic alter t -c retention.bytes=1000", "y")[0] == 0
     eventually(lambda: len(site.read()) == 2)
     assert typed(site, "topic alter t -c retention.bytes=0 --yes", "n")[0] == 0
-    # A script is told, and not asked.
-    assert "topic t: this deletes" in site.dmq("topic alter t -c retention.ms=0")
+    assert "topic t: this deletes" in site.dmq("topic alter t -c retention.ms=0 --yes")
     eventually(lambda: not site.read())
 
 

@@ -243,7 +243,7 @@ def test_a_reversal_restores_what_retention_by_size_cannot_have_deleted(system, 
     east, west = mirrored(system)
     east.write("ab")
     west.dmq("mirror promote m")
-    east.dmq(f"config set --topic t retention.bytes={limit}")
+    east.dmq(f"config set --topic t retention.bytes={limit} --yes")
     east.dmq("topic trim t --before-offset 1")
     west.dmq("mirror reverse m")
     east.dmq("mirror promote m")

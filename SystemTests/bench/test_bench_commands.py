@@ -118,7 +118,9 @@ def test_the_cluster_is_that_of_the_current_profile(system):
     broker = system.broker()
     dmq(system, f"profile create here -b {broker.address}")
     dmq(system, "profile use here")
-    outcome = bench(system, "produce", "--records", 1, "--json")
+    refused = system.run(system.dmq.with_name("dmq-bench"), "produce", "--records", 1)
+    assert refused.status == 1 and "add --yes" in refused.output
+    outcome = bench(system, "produce", "--records", 1, "--json", "--yes")
     assert outcome.result["settings"]["bootstrap"] == broker.address
     assert f'the current profile "here", at {broker.address}' in outcome.errors
     assert "profile" not in bench(system, "produce", "--records", 1, "--profile", "here").errors

@@ -86,7 +86,7 @@ def test_a_drill_changes_no_object_while_its_original_is_down(system):
     copy.start(1, 2, 3)
     assert copy.count("deleted") == 1
     copy.dmq("topic", "delete", "deleted")
-    copy.dmq("config", "set", "--topic", "expired", "retention.ms=1")
+    copy.dmq("config", "set", "--topic", "expired", "retention.ms=1", "--yes")
     wait_for("the copy's retention", lambda: copy.count("expired") == 0)
     copy.crash()
     # A purge and a sweep take two ticks.

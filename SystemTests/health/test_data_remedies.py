@@ -95,7 +95,7 @@ def test_a_stray_log_is_discarded_only_on_request(system):
     told(cluster, "stray-folders")
     discard = ("set-aside", "discard", "unknown", "--execute")
     assert f"restore writes {len(VALUES)} records only with --all" in cluster.dmq(*discard, status=1)
-    assert json.loads(cluster.dmq(*discard, "--all", "--json"))["lastCopies"] == len(VALUES)
+    assert json.loads(cluster.dmq(*discard, "--all", "--yes", "--json"))["lastCopies"] == len(VALUES)
     gone(cluster, "stray-folders")
 
 
@@ -283,8 +283,8 @@ def test_the_dry_run_of_a_trim_promises_nothing_for_a_compacted_topic(system):
     cluster = Cluster(system, SETTINGS, voters=1)
     create(cluster, {"events": [1], "states": [1]})
     write(cluster, ["events", "states"])
-    cluster.dmq("topic", "alter", "events", "-c", "cleanup.policy=compact,delete")
-    cluster.dmq("topic", "alter", "states", "-c", "cleanup.policy=compact")
+    cluster.dmq("topic", "alter", "events", "-c", "cleanup.policy=compact,delete", "--yes")
+    cluster.dmq("topic", "alter", "states", "-c", "cleanup.policy=compact", "--yes")
     for options in (["--dry-run"], []):
         shown = cluster.dmq("topic", "trim", "events", "states", "--all", *options, status=1)
         assert "events-0: offsets" in shown and "states-0: offsets" not in shown
@@ -381,7 +381,7 @@ def test_a_disk_that_fills_up_gets_room(system, remedy):
                 time.sleep(20)
                 (disk / "other").unlink()
         elif remedy == "lower the retention":
-            cluster.dmq("topic", "alter", "events", "-c", "retention.ms=1")
+            cluster.dmq("topic", "alter", "events", "-c", "retention.ms=1", "--yes")
         else:
             cluster.stop(1)
             cluster.settings["log.dirs"] = f"{disk}/data,{spare}/data"

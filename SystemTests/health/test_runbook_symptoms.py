@@ -76,7 +76,7 @@ def test_records_that_a_short_retention_has_removed_are_restored_beside_their_to
     cluster = with_events(system, {"log.retention.check.interval.ms": 100})
     folder = system.new_path("backup")
     cluster.dmq("backup", folder)
-    cluster.dmq("config", "set", "--topic", "events", "retention.ms=1")
+    cluster.dmq("config", "set", "--topic", "events", "retention.ms=1", "--yes")
     # The command fails if retention overtakes it, which can happen until the last segment has gone.
     eventually(lambda: not cluster.dmq("consume", "events", "--exit", status=None))
 

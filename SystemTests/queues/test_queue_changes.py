@@ -188,7 +188,7 @@ def test_health_warns_before_retention_and_deleted_jobs_are_counted(system, limi
     site, jobs = plain_queue(system)
     jobs.send(*"abcd")
     jobs.finish(1)
-    site.dmq(f"config set --topic jobs {limit}")
+    site.dmq(f"config set --topic jobs {limit} --yes")
     assert f"queue jobs: {limit[:-2]} will delete" in site.dmq("cluster health", 1)
     site.dmq("topic trim jobs --all")
     assert jobs.count("expired") == 3

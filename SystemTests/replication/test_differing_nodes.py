@@ -134,7 +134,7 @@ def test_two_clocks_that_are_ahead_delete_nothing(system):
     assert (cluster.stored(), cluster.position()) == ([ALL] * 3, 7)
 
     # What has expired by all clocks still goes.
-    cluster.dmq("topic", "alter", "events", "-c", "retention.ms=1000")
+    cluster.dmq("topic", "alter", "events", "-c", "retention.ms=1000", "--yes")
     eventually(lambda: cluster.stored() == [0, 0, ALL])
     with following("clock-differs", cluster):
         cluster.set_clocks(0, 1, 2)

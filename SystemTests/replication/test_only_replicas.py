@@ -71,7 +71,7 @@ def test_a_new_replica_does_not_end_the_report_of_a_loss(system, damage, is_movi
     assert cluster.dmq("consume", "events", "--exit").count("record ") < len(VALUES)
     assert losses(cluster) == [("events", reason)]
     cluster.dmq("cluster", "health", status=1)
-    cluster.dmq("set-aside", "discard", "events", "--execute")
+    cluster.dmq("set-aside", "discard", "events", "--execute", "--yes")
     wait_for("health", lambda: "all is well" in cluster.health())
 
 

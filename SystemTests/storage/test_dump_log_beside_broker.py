@@ -84,7 +84,7 @@ def test_what_a_broker_removes_meanwhile_is_skipped(system, partition, mode, set
             return False
 
     def change():
-        line = f"config set --topic events {setting}" if setting else "topic delete events"
+        line = f"config set --topic events {setting} --yes" if setting else "topic delete events"
         dmq(system, f"{line} -b {broker.address}")
         eventually(lambda: not any(map(is_unchanged, before)))
 

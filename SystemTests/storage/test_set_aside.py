@@ -121,7 +121,7 @@ def test_a_single_node_keeps_what_follows_damage_after_a_kill(system):
     discard = ("set-aside", "discard", "events", "--execute")
     cluster.dmq("acl", "add", "ANONYMOUS", "describe", "topic:events")
     assert "Read" in cluster.dmq(*restore, status=1)
-    assert "Delete" in cluster.dmq(*discard, status=1)
+    assert "Delete" in cluster.dmq(*discard, "--yes", status=1)
     cluster.dmq("acl", "add", "ANONYMOUS", "all", "topic:events")
 
     assert "14 records written to saved-0" in cluster.dmq(*restore)
@@ -193,8 +193,10 @@ def test_a_discard_offers_the_restore_that_was_skipped(system):
     discard = ("set-aside", "discard", "events", "--execute")
     status, shown = at_terminal([system.dmq, *discard, "-b", cluster.bootstrap], "n")
     assert status == 1 and offer in shown
-    # A script gives the records up without a question.
-    assert "discarded, with 14 records" in cluster.dmq(*discard)
+    refusal = cluster.dmq(*discard, status=1)
+    assert offer in refusal and "add --yes" in refusal
+    assert "nothing was changed" in cluster.dmq(*discard, "--yes", "--dry-run")
+    assert "discarded, with 14 records" in cluster.dmq(*discard, "--yes")
 
 
 def test_a_discard_keeps_the_records_of_a_broker_that_was_away_during_the_restore(system):

@@ -9,6 +9,8 @@ import RecordFormat
 final class GeneratedOperator {
     let simulation: ClusterSimulation
     var faults: [MachineRoom.Fault]
+    /// Nil: the seed chooses among `commands`.
+    var chosenCommands: [String]?
     /// See `OperatorJudge`.
     private(set) var reached: Set<String> = []
     var tamper: ([String], inout SimulatedShell.Outcome) -> Void = { _, _ in }
@@ -25,7 +27,7 @@ final class GeneratedOperator {
         "broker replace ID ID", "broker drain ID", "broker uncordon ID", "broker unregister ID",
         "set-aside restore TOPIC --to TOPIC-restored", "set-aside discard TOPIC --execute",
         "topic trim TOPIC:PARTITION --before-offset OFFSET", "topic delete TOPIC", "topic undelete TOPIC",
-        "topic elect-leaders TOPIC", "topic alter TOPIC --replicas ID",
+        "topic elect-leaders TOPIC", "topic alter TOPIC --replicas ID", "apply", "backup",
     ]
 
     init(seed: UInt64) throws {
@@ -40,6 +42,8 @@ final class GeneratedOperator {
         simulation.servers.dropFirst(3).first?.settingChanges = [
             "controller.quorum.voters": "", "controller.quorum.bootstrap.servers": addresses,
         ]
+        simulation.settingChanges.updateValue(nil, forKey: MachineRoom.retention)
+        for server in simulation.servers { server.settingChanges[MachineRoom.retention] = "-1" }
         let hasBalancer = simulation.random.chance(1, in: 2)
         simulation.ownSettings = { _ in
             [
@@ -66,9 +70,12 @@ final class GeneratedOperator {
             judge.tamper = tamper
             defer { reached = judge.reached }
             let typist = Typist(judge.room)
+            let files = try FileCommands(judge)
+            defer { files.removeFiles() }
             begin(judge)
-            operate(judge, typist)
+            operate(judge, typist, files)
             if simulation.failure == nil { end(judge, typist) }
+            if simulation.failure == nil { files.restore() }
         })
     }
 
@@ -84,9 +91,11 @@ final class GeneratedOperator {
         simulation.run(milliseconds: 1500)
     }
 
-    private func operate(_ judge: OperatorJudge, _ typist: Typist) {
+    private func operate(_ judge: OperatorJudge, _ typist: Typist, _ files: FileCommands) {
         let (room, remedies) = (judge.room, Remedies(judge, typist))
-        let commands = Array(Self.commands.shuffled(using: &simulation.random).prefix(room.draw(2...6)))
+        let commands =
+            chosenCommands
+            ?? Array(Self.commands.shuffled(using: &simulation.random).prefix(room.draw(2...6)))
         for step in 1...Self.stepCount where simulation.failure == nil {
             room.beginStep(step)
             if room.draw(1...2) == 1, let topic = regretted.popLast() {
@@ -94,7 +103,7 @@ final class GeneratedOperator {
             }
             switch step == 1 ? 1 : room.draw(1...10) {
             case 1...2: room.cause(faults[room.draw(0...faults.count - 1)])
-            case 3...5: improvise(commands[room.draw(0...commands.count - 1)], judge, typist)
+            case 3...5: improvise(commands[room.draw(0...commands.count - 1)], judge, typist, files)
             default:
                 let report = judge.examine()
                 let all = report.problems + report.advice
@@ -106,8 +115,10 @@ final class GeneratedOperator {
         }
     }
 
-    private func improvise(_ command: String, _ judge: OperatorJudge, _ typist: Typist) {
+    private func improvise(_ command: String, _ judge: OperatorJudge, _ typist: Typist, _ files: FileCommands)
+    {
         let room = judge.room
+        if command == "backup" { return files.backUpOrRestore() }
         if command == "cluster recover-quorum" {
             let stopped = room.present.filter { $0.node == nil }
             guard let server = stopped.randomElement(using: &simulation.random) else { return }
@@ -115,6 +126,7 @@ final class GeneratedOperator {
             return
         }
         guard let record = judge.ledger.owed.randomElement(using: &simulation.random) else { return }
+        if command == "apply" { return files.apply(omitting: record.partition.topic) }
         let words = Self.words(command).map { word -> String in
             switch word {
             case "ID": "\(room.draw(1...room.servers.count))"
@@ -132,7 +144,7 @@ final class GeneratedOperator {
             }
         }
         let typed = typist.type(words)
-        if judge.run(typed).status == 0, typed[1] == "delete" { regretted.append(typed[2]) }
+        if judge.runAndConsent(typed).status == 0, typed[1] == "delete" { regretted.append(typed[2]) }
     }
 
     private func end(_ judge: OperatorJudge, _ typist: Typist) {

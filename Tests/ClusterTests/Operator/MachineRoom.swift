@@ -9,14 +9,15 @@ import SimulationKit
 /// Lasting faults end after some steps of the operator, at a time that it does not know.
 final class MachineRoom {
     enum Fault: CaseIterable {
-        case stop, crash, lostMachine, outage, emptyDisk, twoEmptyDisks, missingVolume, cut
+        case stop, crash, lostMachine, outage, emptyDisk, twoEmptyDisks, missingVolume, missingSetting, cut
     }
 
     let simulation: ClusterSimulation
     private var step = 0
-    /// The steps at which machines return, volumes are attached again, and the network is whole.
+    /// The steps at which machines, volumes and settings return, and the network is whole.
     private var machineReturns: [Int32: Int] = [:]
     private var volumeReturns: [Int32: Int] = [:]
+    private var settingReturns: [Int32: Int] = [:]
     private var networkReturn = 0
     /// The nodes that got empty disks since the cluster was last known to be well.
     private var emptied: Set<Int32> = []
@@ -25,6 +26,9 @@ final class MachineRoom {
     private(set) var voters: [Int32] = [1, 2, 3]
 
     static let volumes = ["/data", "/more"]
+    /// Each node has this setting in its own file, with the value -1.
+    static let retention = "log.retention.ms"
+    private static let retentionCheck = "log.retention.check.interval.ms"
     /// Long enough for the quorum and the controller to notice a change.
     private static let restMilliseconds: UInt64 = 1500
 
@@ -129,6 +133,20 @@ final class MachineRoom {
         }
         if networkReturn <= number { repairNetwork() }
         attachVolumes(dueAt: number)
+        for server in servers where settingReturns[server.id].map({ $0 <= number }) == true {
+            settingReturns[server.id] = nil
+            restart(server, hasRetention: true)
+        }
+    }
+
+    /// A node that is stopped gets its changed file with its next start.
+    private func restart(_ server: SimulatedServer, hasRetention: Bool) {
+        let wasRunning = server.node != nil
+        if wasRunning { stop(server) }
+        note("the file of node \(server.id) \(hasRetention ? "has" : "lacks") \(Self.retention)")
+        server.settingChanges[Self.retention] = hasRetention ? "-1" : nil
+        server.settingChanges[Self.retentionCheck] = hasRetention ? nil : "300"
+        if wasRunning { start(server) }
     }
 
     func cause(_ fault: Fault) {
@@ -154,6 +172,13 @@ final class MachineRoom {
             (server.directoryPaths, server.wasEverDamaged) = ([Self.volumes[0]], true)
             volumeReturns[server.id] = step + draw(1...3)
             start(server)
+        case .missingSetting:
+            // One template has changed the files of some nodes, or of all.
+            for server in order.prefix(draw(1...order.count)) {
+                settingReturns[server.id] = step + draw(1...4)
+                restart(server, hasRetention: false)
+                pause(0...1000)
+            }
         case .cut:
             noteChange("node \(server.id) is cut off from the others")
             for other in servers where other !== server {

@@ -1,4 +1,5 @@
 import Base
+import Foundation
 import RecordFormat
 import SystemIO
 import TextFormats
@@ -13,6 +14,7 @@ import TextFormats
 /// | --- | --- |
 /// | `topic trim` | the offsets that it prints, or those that it was given if it fails |
 /// | `topic delete` | the topic, until `topic undelete` succeeds |
+/// | `apply --yes` | the topics that its plan deletes, in the same way |
 /// | `topic elect-leaders --unclean` | what the partitions that it prints lack |
 /// | `set-aside restore` | nothing, but records in its target count as readable |
 /// | `set-aside discard --execute` | what a partition with a listed loss lacks |
@@ -24,6 +26,8 @@ final class OperatorJudge {
 
     let room: MachineRoom
     let ledger: RecordLedger
+    /// A real folder for `FileCommands`.
+    let folder = NSTemporaryDirectory() + "dmq-operator-\(UUID())"
     private let shell: SimulatedShell
     private var deletedTopics: Set<String> = []
     private var everDeletedTopics: Set<String> = []
@@ -59,13 +63,23 @@ final class OperatorJudge {
             // Health gives each of its steps only a part of the time.
             arguments += ["--timeout", words.contains("health") ? "9s" : "3s"]
         }
-        room.note("$ dmq \(words.joined(separator: " "))\(server.map { " on node \($0.id)" } ?? "")")
+        note("$ dmq \(words.joined(separator: " "))\(server.map { " on node \($0.id)" } ?? "")")
         var outcome = shell.run(arguments, on: server)
         tamper(words, &outcome)
         let shown = ["consume", "runbook"].contains(words[0]) ? "" : outcome.output
-        for line in (shown + outcome.errors).split(separator: "\n") { room.note("  \(line)") }
+        for line in (shown + outcome.errors).split(separator: "\n") { note("  \(line)") }
         if outcome.status != 0 { room.note("  status \(outcome.status ?? -1)") }
         return outcome
+    }
+
+    /// The folder's name differs between two runs of a seed, and their traces must not.
+    private func note(_ text: String) { room.note(text.replacing(folder, with: ".")) }
+
+    /// Runs a command, and again with `--yes` if the command asks for that.
+    @discardableResult
+    func runAndConsent(_ words: [String]) -> Outcome {
+        let outcome = run(words)
+        return outcome.needsConsent ? run(words + ["--yes"]) : outcome
     }
 
     /// Runs a command, and takes note of the losses that it names.
@@ -100,9 +114,7 @@ final class OperatorJudge {
             ledger.release {
                 "\($0.partition.topic):\($0.partition.partition)" == words[2] && $0.offset < end
             }
-        case "topic delete":
-            deletedTopics.insert(words[2])
-            everDeletedTopics.insert(words[2])
+        case "topic delete": noteDeletion(of: words[2])
         case "topic undelete" where outcome.status == 0: deletedTopics.remove(words[2])
         case "topic elect-leaders" where words.contains("--unclean"):
             acceptLosses(in: outcome.rows.compactMap(\.partition))
@@ -117,6 +129,11 @@ final class OperatorJudge {
             deletedTopics = everDeletedTopics
         default: return
         }
+    }
+
+    func noteDeletion(of topic: String) {
+        deletedTopics.insert(topic)
+        everDeletedTopics.insert(topic)
     }
 
     private func takeDiscard(_ outcome: Outcome, storedBefore: Set<Int>) {
@@ -150,9 +167,9 @@ final class OperatorJudge {
 
     // MARK: Clients
 
-    private var keptTopics: [String] { RecordLedger.topicNames.filter { !deletedTopics.contains($0) } }
+    var keptTopics: [String] { RecordLedger.topicNames.filter { !deletedTopics.contains($0) } }
 
-    private func read(_ topic: String) -> (numbers: Set<Int>, isWhole: Bool) {
+    func read(_ topic: String) -> (numbers: Set<Int>, isWhole: Bool) {
         let outcome = ask(["consume", topic, "--exit", "--format", "%k\\n"])
         return (Set(outcome.lines.compactMap { Int($0) }), outcome.status == 0)
     }

@@ -8,7 +8,8 @@ struct OperatorSimulationTests {
     /// Commands that must succeed, and findings that must be followed.
     private static let goals =
         GeneratedOperator.commands.map { $0.split(separator: " ").prefix(2).joined(separator: " ") } + [
-            "quorum-awaited", "voters-lost-volumes", "node-stopped", "no-leader", "volume-missing",
+            "quorum-awaited", "voters-lost-volumes", "node-stopped", "no-leader", "volume-missing", "restore",
+            "a refused pruning",
         ]
 
     @Test("Commands name each loss and keep the majority, and health is well only if clients are served")
@@ -29,6 +30,41 @@ struct OperatorSimulationTests {
         #expect(Self.goals.filter { counts[$0] == nil } == [])
         // The verdict on health is strictest in a cluster that is well again.
         #expect(counts["a good end", default: 0] > seeds.count / 2)
+    }
+
+    /// An operator who only applies files and makes backups, while nodes lose their retention setting.
+    private static func withFiles(seed: UInt64) throws -> GeneratedOperator {
+        let run = try GeneratedOperator(seed: seed)
+        (run.faults, run.chosenCommands) = ([.missingSetting], ["apply", "backup"])
+        return run
+    }
+
+    @Test("No record is lost to a file that is cut off, to a backup, or to a start without a setting")
+    func files() throws {
+        var reached: Set<String> = []
+        let goals: Set<String> = ["apply", "a refused pruning", "backup", "restore"]
+        for seed: UInt64 in 1...30 where seed <= 3 || !goals.isSubset(of: reached) {
+            let run = try Self.withFiles(seed: seed)
+            if let failure = run.run() {
+                Issue.record("seed \(seed): \(failure)\n\(run.story.joined(separator: "\n"))")
+                return
+            }
+            reached.formUnion(run.reached)
+        }
+        #expect(goals.subtracting(reached) == [])
+    }
+
+    @Test("A restore that drops a record is found")
+    func plantedRestoreBug() throws {
+        let miss = try Seeds.miss("lacks the records", in: 1...30 as ClosedRange<UInt64>) { seed in
+            let run = try Self.withFiles(seed: seed)
+            run.tamper = { words, outcome in
+                guard words[0] == "consume", words[1].contains(RecordLedger.copySuffix) else { return }
+                outcome.output = outcome.lines.dropFirst().joined(separator: "\n")
+            }
+            return run.run()
+        }
+        #expect(miss == nil)
     }
 
     @Test("A seed repeats its run")

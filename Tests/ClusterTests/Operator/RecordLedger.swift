@@ -35,6 +35,10 @@ final class RecordLedger {
         "orders": "-p 1 -r 2 -c min.insync.replicas=1",
     ]
     static let topicNames = topics.map(\.key)
+    /// Follows the name of a topic in the name of a restored copy, which the operator soon deletes.
+    static let copySuffix = "-copy"
+    /// The records are older than the default retention, so only the nodes' settings keep them.
+    private static let ageMilliseconds: Int64 = 60 * 86_400_000
 
     private var simulation: ClusterSimulation { client.simulation }
 
@@ -62,7 +66,8 @@ final class RecordLedger {
                 for index in led {
                     numbers[TopicPartition(topic: name, partition: index)] = nextNumber
                     let batch = TestBatches.batch(
-                        [(key: Array("\(nextNumber)".utf8), value: [])], timestamp: client.now.rawValue)
+                        [(key: Array("\(nextNumber)".utf8), value: [])],
+                        timestamp: client.now.rawValue - Self.ageMilliseconds)
                     request.topicData[request.topicData.count - 1].partitionData.append(
                         .init(index: index, records: .inline([UInt8](copying: batch.bytes))))
                     nextNumber += 1
@@ -124,7 +129,8 @@ final class RecordLedger {
     static func stored(on servers: [SimulatedServer], includesJournals: Bool) -> Set<Int> {
         var numbers: Set<Int> = []
         for disk in servers.map(\.disk) {
-            for path in disk.allPaths where !path.contains("/__") && !path.contains("-delete/") {
+            for path in disk.allPaths
+            where !["/__", "-delete/", copySuffix].contains(where: { path.contains($0) }) {
                 let isSegment = path.hasSuffix(".log") || path.hasSuffix(".log.aside")
                 guard isSegment || includesJournals && path.contains("journal") else { continue }
                 for entry in FoundBatch.all(in: disk.writtenBytes(path)).flatMap(\.entries) {

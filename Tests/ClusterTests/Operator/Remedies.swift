@@ -2,7 +2,7 @@ import Base
 import TextFormats
 
 /// What an operator does about a finding: the commands that health and `dmq runbook` print, and the runbook's
-/// steps on the machines. Its backups are left out, because they need real files.
+/// steps on the machines. The remedies use no backups.
 final class Remedies {
     private let judge: OperatorJudge
     private let typist: Typist
@@ -55,7 +55,7 @@ final class Remedies {
 
     private func run(_ commands: [[String]], topic: String? = nil) {
         for words in commands {
-            if let filled = typist.fill(words, topic: topic) { judge.run(typist.type(filled)) }
+            if let filled = typist.fill(words, topic: topic) { judge.runAndConsent(typist.type(filled)) }
         }
     }
 

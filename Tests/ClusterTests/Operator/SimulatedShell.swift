@@ -15,6 +15,8 @@ final class SimulatedShell {
         var errors = ""
 
         var lines: [Substring] { output.split(separator: "\n") }
+        /// Whether the command was refused for lack of `--yes`.
+        var needsConsent: Bool { status == 1 && errors.contains("add --yes") }
         /// The lines of `--json`.
         var rows: [OrderedJSON] { lines.compactMap { OrderedJSON(parsing: Array($0.utf8)) } }
     }

@@ -30,7 +30,9 @@ enum TopicCommand {
                     try await TopicTrim($0, client, $1).run()
                 }
             case .electLeaders where command.flag("unclean"):
-                return try await Confirmation.run(command.arguments.isEmpty ? .unnamed : .named, command, output) {
+                return try await Confirmation.run(
+                    command.arguments.isEmpty ? .unnamed : .named, command, output
+                ) {
                     try await LeaderElection.run($0, Admin(client, $0), $1)
                 }
             case .electLeaders: return try await LeaderElection.run(command, admin, output)

@@ -20,7 +20,9 @@ enum TransactionsCommand {
             case .describe: try await describe(command, Admin(client, command), output)
             case .findHanging: try await HangingTransactions(command, client, output).run()
             case .abort:
-                try await Confirmation.run(.named, command, output) { try await abort($0, Admin(client, $0), $1) }
+                try await Confirmation.run(.named, command, output) {
+                    try await abort($0, Admin(client, $0), $1)
+                }
             }
         }
     }

@@ -51,7 +51,8 @@ extension Admin {
                             name: name, configOperation: change.number, value: change.value)
                     })
             }, validateOnly: onlyValidates)
-        return try await askController(request, codes: { $0.responses.map(\.errorCode) }) { response, broker in
+        return try await askController(request, codes: { $0.responses.map(\.errorCode) }) {
+            response, broker in
             response.responses.compactMap { found in
                 let subject = "settings of topic \(found.resourceName)"
                 return Self.failure(

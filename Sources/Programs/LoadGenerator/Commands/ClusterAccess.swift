@@ -20,7 +20,8 @@ package enum ClusterAccess {
             "client-property", short: "X", .text, placeholder: "NAME=VALUE", repeats: true,
             summary: "a client property, such as sasl.mechanism=PLAIN"),
         CommandOption(
-            Confirmation.option.name, .flag, summary: "load the cluster of the current profile without a question"),
+            Confirmation.option.name, .flag,
+            summary: "load the cluster of the current profile without a question"),
     ]
 
     /// For a command that only connects.

@@ -38,7 +38,8 @@ public struct RemovalPolicy: Sendable, Equatable {
     /// - Parameters:
     ///   - value: nil restores the default.
     ///   - effective: the topic's present value of a topic setting.
-    public static func mayRemoveMore(_ name: String, _ value: String?, effective: (String) -> String?) -> Bool {
+    public static func mayRemoveMore(_ name: String, _ value: String?, effective: (String) -> String?) -> Bool
+    {
         guard let setting = topicSetting(name) else { return false }
         guard let value else { return true }
         let new = setting.synonyms.first { $0.name == name }?.converted(value) ?? value
