@@ -90,8 +90,8 @@ def test_changes_wait_for_a_controller(system):
     address = cluster.addresses[1]
 
     def is_refused():
-        topics = [{"name": "probe", "num_partitions": 1, "replication_factor": 1, "assignments": [], "configs": []}]
-        answer = ask(address, "create_topics", 5, topics=topics, validate_only=True)
+        topic = {"name": "x", "num_partitions": 1, "replication_factor": 1, "assignments": [], "configs": []}
+        answer = ask(address, "create_topics", 5, topics=[topic], validate_only=True)
         return answer.topics[0].error_code == ErrorCode.not_controller
 
     def run(line):
@@ -105,6 +105,7 @@ def test_changes_wait_for_a_controller(system):
         "topic undelete kept",
         "topic purge purged",
         "acl add alice read topic:new",
+        "queue create jobs -r 1",
     ]
     cluster.stop(2, 3, kills=True)
     with ThreadPoolExecutor(len(lines)) as pool:

@@ -56,7 +56,7 @@ struct BannedCall: Sendable {
 @Sendable private func inSimulatedCommands(_ file: ProjectFile) -> Bool {
     (["AdminCommands", "AdminViews", "ClusterTools", "CommandSupport"].contains(file.target)
         || file.name == "RecoverQuorumCommand.swift")
-        && !["/Local/", "/Backup/", "/CommandHost.swift", "/ProfileStore.swift"].contains(
+        && !["/Local/", "/CommandHost.swift", "/ProfileStore.swift"].contains(
             where: file.path.holds)
 }
 

@@ -101,6 +101,12 @@ extension Admin {
             }, read)
     }
 
+    /// The first code which says that a coordinator is starting or has moved; `.none` if there is none.
+    static func absentCoordinator(among codes: [ErrorCode]) -> ErrorCode {
+        let passing: [ErrorCode] = [.notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable]
+        return codes.first(where: passing.contains) ?? .none
+    }
+
     // MARK: Groups
 
     /// All groups of the cluster, by ID.
@@ -280,13 +286,7 @@ extension Admin {
             })
         return try await askCoordinator(
             of: group, request, versions: 2...9,
-            code: { response in
-                let passing: [ErrorCode] = [
-                    .notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable,
-                ]
-                return response.topics.flatMap(\.partitions).map(\.errorCode).first(where: passing.contains)
-                    ?? .none
-            },
+            code: { Self.absentCoordinator(among: $0.topics.flatMap(\.partitions).map(\.errorCode)) },
             { response, broker in
                 Self.results(
                     response.topics.flatMap { topic in

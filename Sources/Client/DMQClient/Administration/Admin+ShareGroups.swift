@@ -106,21 +106,29 @@ extension Admin {
                     partitions: entries.map { .init(partitionIndex: $0.key.partition, startOffset: $0.value) }
                 ))
         }
-        return try await askCoordinator(
-            of: group, request, code: { $0.errorCode },
-            { response, broker in
-                Self.results(
-                    response.responses.flatMap { topic in
-                        topic.partitions.map { (topic.topicName, $0.partitionIndex, $0.errorCode) }
-                    }, .alterShareGroupOffsets, broker)
-            })
+        // Each partition also has a share coordinator, which may be absent.
+        let (response, broker) = try await askAboutItems(
+            request, to: .coordinator(of: .group(group), asking: preferredBroker),
+            obstacle: { response in
+                if response.errorCode != .none { return response.errorCode }
+                return Self.absentCoordinator(
+                    among: response.responses.flatMap(\.partitions).map(\.errorCode))
+            }, { ($0, $1) })
+        try outcome(.alterShareGroupOffsets, broker, "group \(group)", response.errorCode, nil).get()
+        return Self.results(
+            response.responses.flatMap { topic in
+                topic.partitions.map { (topic.topicName, $0.partitionIndex, $0.errorCode) }
+            }, .alterShareGroupOffsets, broker)
     }
 
     /// Deletes all that a share group without members has stored about a topic.
     public func deleteShareGroupOffsets(of group: String, topic: String) async throws(ClientError) {
         let result: Result<Void, ClientError> = try await askCoordinator(
             of: group, DeleteShareGroupOffsetsRequest(groupID: group, topics: [.init(topicName: topic)]),
-            code: { $0.errorCode },
+            code: {
+                $0.errorCode == .none
+                    ? Self.absentCoordinator(among: $0.responses.map(\.errorCode)) : $0.errorCode
+            },
             { response, broker in
                 let found = response.responses.first
                 return outcome(

@@ -107,9 +107,27 @@ public struct Admin: Sendable {
         }
     }
 
-    /// Sends the controller a request whose response has an error code only for each item. The request is
-    /// repeated while no controller is active, unless an item has succeeded.
-    /// - Parameter read: gets the last response, also if that response is a refusal.
+    /// Sends a request whose response has an error code for each item.
+    /// - Parameters:
+    ///   - obstacle: the retriable code for which the whole request is repeated; `.none` if there is none.
+    ///   - read: gets the last response, also if the obstacle has stayed.
+    @_semantics("optimize.sil.specialize.generic.never")
+    func askAboutItems<Request: RequestMessage, Value: Sendable>(
+        _ request: Request, to choice: BrokerChoice, versions: ClosedRange<Int16> = Request.versions,
+        adapt: (@Sendable (inout Request, Int16) -> Void)? = nil,
+        obstacle: @escaping @Sendable (Request.Response) -> ErrorCode,
+        _ read: @escaping @Sendable (Request.Response, String) -> Value
+    ) async throws(ClientError) -> Value {
+        let limits = limits
+        return try await client.perform { core, completion in
+            core.call(
+                request, to: choice, versions: versions, adapt: adapt, limits: limits,
+                refusal: { Self.failure(Request.apiKey, $1, "the cluster", obstacle($0), nil) },
+                { result in completion(result.map { read($0.body, $0.node) }) })
+        }
+    }
+
+    /// Repeats such a request while no controller is active, unless an item has succeeded.
     @_semantics("optimize.sil.specialize.generic.never")
     func askController<Request: RequestMessage, Value: Sendable>(
         _ request: Request, versions: ClosedRange<Int16> = Request.versions,
@@ -117,17 +135,12 @@ public struct Admin: Sendable {
         codes: @escaping @Sendable (Request.Response) -> [ErrorCode],
         _ read: @escaping @Sendable (Request.Response, String) -> Value
     ) async throws(ClientError) -> Value {
-        let limits = limits
-        let refusal: @Sendable (Request.Response, String) -> ClientError? = { response, broker in
-            let found = codes(response)
-            guard found.contains(.notController), !found.contains(ErrorCode.none) else { return nil }
-            return Self.failure(Request.apiKey, broker, "the cluster", .notController, nil)
-        }
-        return try await client.perform { core, completion in
-            core.call(
-                request, to: .controller, versions: versions, adapt: adapt, limits: limits, refusal: refusal
-            ) { result in completion(result.map { read($0.body, $0.node) }) }
-        }
+        try await askAboutItems(
+            request, to: .controller, versions: versions, adapt: adapt,
+            obstacle: { response in
+                let found = codes(response)
+                return found.contains(.notController) && !found.contains(.none) ? .notController : .none
+            }, read)
     }
 
     // MARK: Topics
