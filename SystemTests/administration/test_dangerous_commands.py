@@ -77,7 +77,8 @@ def test_only_a_shorter_retention_needs_yes_if_records_cannot_be_counted(system)
     refusal = cluster.dmq("topic", "alter", "t", "-c", "retention.ms=1h", status=1)
     assert "1 partition cannot be counted" in refusal and "add --yes" in refusal
     assert "cannot be counted" not in cluster.dmq("topic", "alter", "t", "-c", "retention.ms=2d")
-    cluster.dmq("config", "set", "--broker", "all", "log.retention.ms=60d")
+    # The default does not reach a topic with a retention of its own.
+    cluster.dmq("config", "set", "--broker", "all", "log.retention.ms=1h")
 
 
 @pytest.mark.seconds(15)

@@ -21,12 +21,13 @@ struct RemovalPolicyTests {
             ("segment.ms", "1", false),
         ] as [(String, String?, Bool)])
     func comparison(name: String, value: String?, removesMore: Bool) {
-        #expect(RemovalPolicy.mayRemoveMore(name, value) { Self.topic[$0] } == removesMore)
+        let present = RemovalPolicy.topicSetting(name).flatMap { Self.topic[$0.name] }
+        #expect(RemovalPolicy.mayRemoveMore(name, value, than: present) == removesMore)
     }
 
     @Test("If the present value is unknown, only the absence of a limit is harmless")
     func unknownValue() {
-        #expect(RemovalPolicy.mayRemoveMore("retention.ms", "\(Int64.max)") { _ in nil })
-        #expect(!RemovalPolicy.mayRemoveMore("retention.ms", "-1") { _ in nil })
+        #expect(RemovalPolicy.mayRemoveMore("retention.ms", "\(Int64.max)", than: nil))
+        #expect(!RemovalPolicy.mayRemoveMore("retention.ms", "-1", than: nil))
     }
 }

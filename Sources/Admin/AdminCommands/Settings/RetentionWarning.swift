@@ -97,13 +97,16 @@ enum RetentionWarning {
     ) async -> Set<String> {
         func mayRemoveMore(_ entries: [ConfigEntry]) -> Bool {
             values.contains { name, value in
-                RemovalPolicy.mayRemoveMore(name, value) { key in entries.first { $0.name == key }?.value }
+                let entry = entries.first { $0.name == RemovalPolicy.topicSetting(name)?.name }
+                // No default reaches a topic with a value of its own.
+                if scope != .topic, entry?.source == "DYNAMIC_TOPIC_CONFIG" { return false }
+                // The broker that describes a topic may have other defaults than the broker that is changed.
+                let isComparable = scope == .topic || scope == .broker(nil)
+                return RemovalPolicy.mayRemoveMore(name, value, than: isComparable ? entry?.value : nil)
             }
         }
         guard mayRemoveMore([]) else { return [] }
         var atRisk = Set(topics)
-        // The broker that describes a topic may have other defaults than the broker that is changed.
-        if case .broker(.some) = scope { return atRisk }
         for portion in topics.portions(ofAtMost: topicsPerRequest, weight: { _ in 1 }) {
             let described = (try? await admin.describeSettings(ofTopics: portion)) ?? []
             for case (let topic, .success(let entries)) in described where !mayRemoveMore(entries) {

@@ -30,7 +30,8 @@ enum UserCommand {
             case .remove:
                 let found = try await user(name, admin)
                 if !command.isDryRun {
-                    try Confirmation.require(.named, command, effect: ["this removes user \(name)"])
+                    let effect = "this removes user \(name) and its delegation tokens"
+                    try Confirmation.require(.named, command, effect: [effect])
                     // The time-out begins after the answer.
                     try await remove(found, Admin(client, command))
                 }

@@ -26,7 +26,7 @@ public struct RemovalPolicy: Sendable, Equatable {
     public static func dependsOn(_ name: String) -> Bool { topicSetting(name) != nil }
 
     /// The topic setting that `name` is, or for which `name` gives the default.
-    private static func topicSetting(_ name: String) -> SettingDescriptor? {
+    public static func topicSetting(_ name: String) -> SettingDescriptor? {
         [
             TopicSettings.cleanupPolicy.descriptor, TopicSettings.retentionMilliseconds.descriptor,
             TopicSettings.retentionBytes.descriptor, TopicSettings.remoteStorageEnable.descriptor,
@@ -37,13 +37,12 @@ public struct RemovalPolicy: Sendable, Equatable {
     /// anything is unknown, the answer is yes.
     /// - Parameters:
     ///   - value: nil restores the default.
-    ///   - effective: the topic's present value of a topic setting.
-    public static func mayRemoveMore(_ name: String, _ value: String?, effective: (String) -> String?) -> Bool
-    {
+    ///   - present: the value that is in force for the topic.
+    public static func mayRemoveMore(_ name: String, _ value: String?, than present: String?) -> Bool {
         guard let setting = topicSetting(name) else { return false }
         guard let value else { return true }
         let new = setting.synonyms.first { $0.name == name }?.converted(value) ?? value
-        let old = effective(setting.name) ?? ""
+        let old = present ?? ""
         switch setting.name {
         case TopicSettings.remoteStorageEnable.name:
             return Bool(settingText: new) != true && Bool(settingText: old) != false
