@@ -107,6 +107,42 @@ public struct Admin: Sendable {
         }
     }
 
+    /// Sends a request whose response has an error code for each item.
+    /// - Parameters:
+    ///   - obstacle: the retriable code for which the whole request is repeated; `.none` if there is none.
+    ///   - read: gets the last response, also if the obstacle has stayed.
+    @_semantics("optimize.sil.specialize.generic.never")
+    func askAboutItems<Request: RequestMessage, Value: Sendable>(
+        _ request: Request, to choice: BrokerChoice, versions: ClosedRange<Int16> = Request.versions,
+        adapt: (@Sendable (inout Request, Int16) -> Void)? = nil,
+        obstacle: @escaping @Sendable (Request.Response) -> ErrorCode,
+        _ read: @escaping @Sendable (Request.Response, String) -> Value
+    ) async throws(ClientError) -> Value {
+        let limits = limits
+        return try await client.perform { core, completion in
+            core.call(
+                request, to: choice, versions: versions, adapt: adapt, limits: limits,
+                refusal: { Self.failure(Request.apiKey, $1, "the cluster", obstacle($0), nil) },
+                { result in completion(result.map { read($0.body, $0.node) }) })
+        }
+    }
+
+    /// Repeats such a request while no controller is active, unless an item has succeeded.
+    @_semantics("optimize.sil.specialize.generic.never")
+    func askController<Request: RequestMessage, Value: Sendable>(
+        _ request: Request, versions: ClosedRange<Int16> = Request.versions,
+        adapt: (@Sendable (inout Request, Int16) -> Void)? = nil,
+        codes: @escaping @Sendable (Request.Response) -> [ErrorCode],
+        _ read: @escaping @Sendable (Request.Response, String) -> Value
+    ) async throws(ClientError) -> Value {
+        try await askAboutItems(
+            request, to: .controller, versions: versions, adapt: adapt,
+            obstacle: { response in
+                let found = codes(response)
+                return found.contains(.notController) && !found.contains(.none) ? .notController : .none
+            }, read)
+    }
+
     // MARK: Topics
 
     /// Creates topics.
@@ -167,7 +203,9 @@ public struct Admin: Sendable {
             // Earlier versions have no tagged fields.
             request.unknownTaggedFields = version >= 5 ? [token] : []
         }
-        return try await ask(request, versions: versions, adapt: adapt) { response, broker in
+        return try await askController(
+            request, versions: versions, adapt: adapt, codes: { $0.topics.map(\.errorCode) }
+        ) { response, broker in
             Dictionary(
                 response.topics.map { found in
                     if found.errorCode == .none {
@@ -198,7 +236,8 @@ public struct Admin: Sendable {
         let request = DeleteTopicsRequest(
             topicNames: names, topics: names.map { DeleteTopicsRequest.DeleteTopicState(name: $0) },
             timeoutMilliseconds: milliseconds)
-        return try await ask(request, adapt: Self.adapt) { response, broker in
+        return try await askController(request, adapt: Self.adapt, codes: { $0.responses.map(\.errorCode) }) {
+            response, broker in
             Dictionary(
                 response.responses.compactMap { found -> (String, Result<TopicID, ClientError>)? in
                     guard let name = found.name else { return nil }
@@ -240,7 +279,8 @@ public struct Admin: Sendable {
             // Earlier versions have no tagged fields.
             request.unknownTaggedFields = isForced && version >= 2 ? [ForcedGrowthField.make()] : []
         }
-        return try await ask(request, adapt: adapt) { response, broker in
+        return try await askController(request, adapt: adapt, codes: { $0.results.map(\.errorCode) }) {
+            response, broker in
             Dictionary(
                 response.results.map { found in
                     (
