@@ -390,7 +390,7 @@ let layers: [[Target]] = [
             [
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
                 "ClusterTools",
-                "Settings", "ObjectStore", "RemoteLog",
+                "Settings", "ObjectStore", "RemoteLog", "SchemaFormat", "Schemas",
             ]),
         library(
             "ClusterExport",

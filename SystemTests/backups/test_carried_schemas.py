@@ -12,6 +12,8 @@ from site_registry import register, schemas
 
 GAP = 100_000
 BEHIND = "the schemas stay behind"
+# A record without fields, of the schema with the ID 1.
+FRAMED = "\0\0\0\0\1"
 VALIDATION = "confluent.value.schema.validation"
 WRITER = "dmq.schema.registry.writer"
 OPEN = {**AUTHORIZER, "allow.everyone.if.no.acl.found": "true"}
@@ -102,15 +104,30 @@ def test_compacted_schemas_continue_their_copy(way):
     assert schemas(west) == dict(enumerate("tuvwx", 1))
 
 
-def test_a_target_keeps_its_own_schemas_and_gets_the_rest(way):
+def test_a_target_with_other_schemas_refuses_records_that_it_would_misread(way):
     east, west, save, restore = way
+    east.write([FRAMED])
     east.dmq(save)
     assert register(west, "own") == 1
-    assert BEHIND in west.dmq(restore, 1)
-    assert west.text() == "a"
-    assert BEHIND in west.dmq(f"{restore} -t t")
+    for command in restore, f"{restore} -t t":
+        output = west.dmq(command, 1)
+        assert BEHIND in output and "t is not restored: its schema ID 1" in output
+    assert "t" not in west.admin.list_topics().topics
     assert BEHIND not in west.dmq(f"{restore} --skip-schemas")
+    assert west.text().startswith("a")
     assert schemas(west) == {1: "own"}
+
+
+def test_a_target_with_other_schemas_takes_records_whose_ids_agree(system):
+    east, west = source(system), Site(system)
+    assert [register(east, "u"), register(west, "t"), register(west, "own")] == [2, 1, 2]
+    east.write([FRAMED])
+    east.create("u")
+    east.write(["\0\0\0\0\2"], "u")
+    east.dmq("backup copy")
+    assert BEHIND in west.dmq("restore copy -t t")
+    assert west.text() == "a" + FRAMED
+    assert "its schema ID 2" in west.dmq("restore copy -t u --to other", 1)
 
 
 def test_validation_does_not_refuse_restored_records(system):
@@ -148,7 +165,7 @@ def test_missing_permissions_are_named_and_hold_up_no_topic(system):
     west.dmq("mirror promote m")
     east.dmq("acl add ANONYMOUS describe-configs topic:_schemas")
     for command in "backup some -t t", "backup most":
-        output = east.dmq(command)
+        output = east.dmq(command, 1)
         assert "schemas are not copied" in output and "1 topic " in output
     assert BEHIND in west.dmq(f"mirror create n --source {east.address} --topic v --acls false")
     west.dmq("mirror promote n")
@@ -234,15 +251,25 @@ def test_a_reversal_cuts_schemas_off_only_if_they_are_chosen(system, pattern, ke
     assert schemas(east) == {1: "t", **kept}
 
 
-def test_a_mirror_says_when_schemas_stay_behind(system):
+def test_a_mirror_into_another_registry_needs_the_schemas_excluded(system):
     east, west = source(system), Site(system)
     create = f"mirror create m --source {east.address} --topic t"
     assert BEHIND in west.dmq(f"{create} --exclude-topic _* --dry-run")
     register(west, "own")
-    assert BEHIND in west.dmq(create)
-    eventually(lambda: BEHIND in west.dmq("mirror promote m --dry-run"))
+    assert "both clusters have their own schemas" in west.dmq(create, 1)
+    assert BEHIND in west.dmq(f"{create} --exclude-topic _schemas")
     west.dmq("mirror promote m")
     assert (west.text(), schemas(west)) == ("a", {1: "own"})
+
+
+def test_a_mirror_adds_no_topic_once_both_clusters_have_schemas(system):
+    east, west = Site(system), Site(system)
+    west.dmq(f"mirror create m --source {east.address} --topic t")
+    assert [register(west, "own"), register(east, "t")] == [1, 1]
+    eventually(lambda: "both clusters have their own schemas" in str(west.status()["problems"]))
+    east.create()
+    west.dmq("mirror promote m --wait 1s", 1)
+    assert "t" not in west.admin.list_topics().topics
 
 
 def test_only_a_pattern_reserves_the_topic(system):

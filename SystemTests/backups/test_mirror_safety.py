@@ -60,12 +60,20 @@ def test_permissions_come_with_the_denials_that_limit_them(system):
     assert allows(west, "ann read topic:t")
 
 
-@pytest.mark.parametrize(
-    "setting", [("authorizer.class.name", ""), ("allow.everyone.if.no.acl.found", "true")]
-)
-def test_a_target_that_is_more_open_than_the_acls_gets_a_warning(system, setting):
-    _, west = pair(system, "--topic t", dict([setting]))
-    assert setting[0] in west.dmq("mirror promote m")
+def test_a_target_without_an_authorizer_takes_no_topics_that_have_acls(system):
+    east, west = pair(system, "--topic t*", {"authorizer.class.name": ""})
+    acls(east, "add", "ann read topic:t*")
+    east.create("two")
+    eventually(lambda: "enforces none" in str(west.status()["problems"]))
+    assert "two" not in west.admin.list_topics().topics
+    assert "enforces none" in west.dmq(f"mirror create n --source {east.address} --topic u", 1)
+    west.dmq("mirror alter m --acls false")
+    eventually(lambda: west.field("endOffset", "two") == [0])
+
+
+def test_a_target_that_is_more_open_than_the_acls_gets_a_warning(system):
+    _, west = pair(system, "--topic t", {"allow.everyone.if.no.acl.found": "true"})
+    assert "allow.everyone.if.no.acl.found" in west.dmq("mirror promote m")
     assert "less protected" in str(system.logs())
 
 

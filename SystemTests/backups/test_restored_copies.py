@@ -78,7 +78,7 @@ def test_a_copy_keeps_old_records_and_changes_nothing_else(system):
     assert "slow" not in target.dmq("quota list")
     assert not target.admin.list_consumer_groups().result().valid
     assert "0 B written; 2 topics" in target.dmq("restore saved --to old-*")
-    assert "all records of t are older than its retention.ms" in target.dmq("restore saved -t t")
+    assert "all records of t are older than its retention.ms" in target.dmq("restore saved -t t", 1)
 
 
 def test_a_copy_has_the_schemas_but_no_validation(system):

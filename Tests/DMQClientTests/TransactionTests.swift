@@ -14,13 +14,11 @@ struct TransactionTests {
         return try Producer(client, configuration)
     }
 
-    /// All records that a consumer with `readCommitted` gets up to now.
+    /// All records that a consumer with the default settings gets up to now.
     private func committed(_ topic: String, _ client: Client) async throws -> [String] {
-        var configuration = ConsumerConfiguration()
-        configuration.isolation = .readCommitted
         let place = TopicPartition(topic: topic, partition: 0)
         let end = try await client.offsets([place], .latest)[place]?.offset ?? .zero
-        let consumer = try Consumer(client, configuration)
+        let consumer = try Consumer(client)
         defer { consumer.close() }
         consumer.assign([place: .earliest])
         var values: [String] = []

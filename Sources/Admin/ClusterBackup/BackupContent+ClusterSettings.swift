@@ -1,8 +1,10 @@
 import Base
 internal import ClusterTools
 import DMQClient
+import RecordFormat
+internal import Settings
 
-/// Quotas, permissions and the settings for all brokers.
+/// Quotas, permissions, group offsets and the settings for all brokers.
 extension BackupContent {
     mutating func readClusterSettings(_ client: Client) async throws {
         let admin = Admin(sharingTimeoutOf: client)
@@ -29,10 +31,33 @@ extension BackupContent {
         }.sorted { $0.name < $1.name }
     }
 
+    /// The retention and cleanup policy that a topic has from its brokers.
+    static func inherited(_ settings: [ConfigEntry]) -> [BackupContent.ChangedSetting] {
+        settings.filter {
+            TopicRetention.settingNames.contains($0.name) && $0.source != "DYNAMIC_TOPIC_CONFIG"
+        }
+        .compactMap { entry in entry.value.map { ChangedSetting(name: entry.name, value: $0) } }
+        .sorted { $0.name < $1.name }
+    }
+
+    /// - Throws: if the backup has ACLs, and the cluster would serve its records to everyone.
+    func requireAuthorizer(_ client: Client) async throws {
+        guard let entry = access.first else { return }
+        do throws(ClientError) {
+            _ = try await Admin(sharingTimeoutOf: client).describeAccess(.init(principal: entry.principal))
+        } catch {
+            guard error.code == .securityDisabled else { throw error }
+            throw CommandFailure(
+                "nothing is restored: the backup has ACLs, and the brokers have no authorizer; set "
+                    + "\(BrokerSettings.authorizer.name), or restore only the topics with --topic '*'")
+        }
+    }
+
     /// Adds quotas, permissions and settings for all brokers that the cluster does not have.
-    func restoreClusterSettings(to target: RestoreTarget, _ client: Client, complain: (String) -> Void)
-        async throws
-    {
+    /// - Parameter hasOtherTopics: whether the cluster has topics that are not from this backup.
+    func restoreClusterSettings(
+        to target: RestoreTarget, hasOtherTopics: Bool, _ client: Client, complain: (String) -> Void
+    ) async throws {
         let admin = Admin(sharingTimeoutOf: client)
         let present = try await admin.describeQuotas()
         for quota in quotas {
@@ -42,17 +67,17 @@ extension BackupContent {
             try await admin.alterQuotas(of: quota.entity, missing.mapValues { .some($0) })
         }
         if !access.isEmpty {
-            do {
-                for result in try await admin.createAccess(access) { try result.get() }
-            } catch {
-                if error.code != .securityDisabled { throw error }
-                complain("permissions are not restored: the brokers have no authorizer")
-            }
+            for result in try await admin.createAccess(access) { try result.get() }
         }
         let changed = try await admin.describeSettings(of: .broker(nil))
             .filter { $0.source == "DYNAMIC_DEFAULT_BROKER_CONFIG" }.map(\.name)
         let minimum = RestoreTarget.minimumSetting
         var settings = brokerSettings.filter { !changed.contains($0.name) }
+        for setting in settings where hasOtherTopics && target.wouldKeepLess(with: setting) {
+            settings.removeAll { $0 == setting }
+            complain(
+                "\(setting.name) is not restored, because other topics of the cluster would lose records")
+        }
         // Clusters with eligible leader replicas always store it, so it may be just a default,
         // and a lower value would weaken the topics that this cluster has already.
         if let wanted = brokerSettings.first(where: { $0.name == minimum })?.value,
@@ -71,5 +96,26 @@ extension BackupContent {
             guard error.code == .policyViolation else { throw error }
             complain("the defaults of the brokers are not restored: \(error)")
         }
+    }
+}
+
+extension BackupContent.Commit {
+    /// The offsets that these groups have in these topics.
+    static func read(of groups: [GroupListing], in topics: Set<String>, _ client: Client) async throws
+        -> [Self]
+    {
+        var commits: [Self] = []
+        for group in groups {
+            let offsets = try await Admin(sharingTimeoutOf: client).offsets(
+                of: group.id, isShareGroup: group.isShareGroup)
+            for partition in offsets.keys.inOrder() where topics.contains(partition.topic) {
+                guard let found = offsets[partition] else { continue }
+                commits.append(
+                    Self(
+                        group: group.id, partition: partition, offset: found.offset, metadata: found.metadata,
+                        isShared: group.isShareGroup))
+            }
+        }
+        return commits
     }
 }

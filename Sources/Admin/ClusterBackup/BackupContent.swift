@@ -54,6 +54,8 @@ struct BackupContent {
         /// Nil in a cluster with one broker, which says nothing about other clusters.
         var replicationFactor: Int?
         var settings: [ChangedSetting] = []
+        /// The retention and cleanup policy that it has from its brokers; nil in backups up to release 0.7.0.
+        var inherited: [ChangedSetting]?
         var partitions: [Partition] = []
         /// The start of the first run that did not find the topic in the cluster.
         var missingSince: Int64?
@@ -160,6 +162,7 @@ extension BackupContent {
             json.field("replicationFactor", topic.replicationFactor)
             if let time = topic.missingSince { json.field("missingSince", time) }
             write(topic.settings, "settings", to: &json)
+            if let inherited = topic.inherited { write(inherited, "inherited", to: &json) }
             json.array("partitions") { json in
                 for partition in topic.partitions {
                     json.object { json in
@@ -262,7 +265,8 @@ extension BackupContent {
         guard factor.map({ (1...Int64(Int16.max)).contains($0) }) != false else { return nil }
         return Topic(
             name: name, id: id, replicationFactor: factor.map { Int($0) }, settings: settings,
-            partitions: partitions, missingSince: json["missingSince"]?.integer)
+            inherited: all(json["inherited"], setting), partitions: partitions,
+            missingSince: json["missingSince"]?.integer)
     }
 
     /// Whether a name cannot lead out of the folder: it becomes a part of paths.

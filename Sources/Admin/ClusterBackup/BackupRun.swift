@@ -34,6 +34,8 @@ public final class BackupRun {
     /// The first offset that each damaged copy may have lost, until the partition's new copy begins.
     private var damagedOffsets: [TopicPartition: Offset] = [:]
     private var compactedTopics = NameSet()
+    /// Topics that exist, and that this user may not describe.
+    private var hidden = NameSet()
     /// False if `_schemas` is left out, or may not be read.
     private var includesSchemas: Bool
 
@@ -129,7 +131,7 @@ public final class BackupRun {
             observer.warn("the cluster has none of the topics; the backup keeps its settings and permissions")
         } else {
             try await content.readClusterSettings(client)
-            content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: observer.warn)
+            content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: reportIncomplete)
         }
         if isComplete { content.completed = start }
         try folder.write(content)
@@ -219,6 +221,12 @@ public final class BackupRun {
     /// - Throws: if a selection finds nothing that is or was in the cluster.
     private func findTopics() async throws -> [TopicDescription] {
         let choice = TopicChoice(content.selection)
+        hidden = try await HiddenTopics.find(client)
+        for name in hidden.sorted()
+        where name != SchemaTopic.name && (choice.isEmpty || choice.includes(name)) {
+            if content.topics.contains(where: { $0.name == name }) { continue }
+            reportIncomplete("\(name) is not copied: this user may not describe it")
+        }
         if content.topics.isEmpty && !choice.isEmpty { return try await choice.find(client) }
         let admin = Admin(sharingTimeoutOf: client)
         var results = choice.names.isEmpty ? [:] : try await admin.describeTopics(choice.names)
@@ -233,7 +241,8 @@ public final class BackupRun {
         if !absent.isEmpty {
             for (name, result) in try await admin.describeTopics(absent) {
                 if case .failure(let error) = result, error.code == .topicAuthorizationFailed {
-                    observer.warn("\(name) may not be described any more; the backup keeps its records")
+                    if name == SchemaTopic.name, !includesSchemas { continue }
+                    reportIncomplete("\(name) may not be described any more; the backup keeps its records")
                 } else {
                     results[name] = result
                 }
@@ -296,6 +305,7 @@ public final class BackupRun {
                 compactedTopics.insert(topic.name)
             }
             content.topics[place].settings = BackupContent.changed(settings)
+            content.topics[place].inherited = BackupContent.inherited(settings)
             tombstoneMilliseconds[topic.name] =
                 settings.first { $0.name == "delete.retention.ms" }?.value.flatMap { Int64($0) } ?? .max
         }
@@ -313,8 +323,7 @@ public final class BackupRun {
 
     // MARK: Schemas
 
-    /// Whether `_schemas` is a chosen topic like any other. Otherwise `findOwnSchemas` decides, so that the
-    /// first registration in a cluster does not break the backups of a user without permissions on it.
+    /// Whether `_schemas` is a chosen topic like any other. Otherwise `findOwnSchemas` decides.
     private func listsSchemas() async -> Bool {
         let choice = TopicChoice(content.selection)
         guard includesSchemas, choice.isEmpty || choice.includes(SchemaTopic.name) else { return false }
@@ -344,9 +353,12 @@ public final class BackupRun {
             _ = try await found.read(limit: 1)
             return found.topic
         } catch let error as ClientError where error.code == .topicAuthorizationFailed {
-            observer.warn(
-                "schemas are not copied, if the cluster has any: that needs Read and DescribeConfigs on "
-                    + "\(SchemaTopic.name); --skip-schemas leaves them out")
+            let listed = try? await Admin(sharingTimeoutOf: client).describeTopics()[SchemaTopic.name]
+            if listed != nil || hidden.contains(SchemaTopic.name) {
+                reportIncomplete(
+                    "schemas are not copied: that needs Read and DescribeConfigs on \(SchemaTopic.name); "
+                        + "--skip-schemas leaves them out")
+            }
         } catch {
             reportIncomplete("\(SchemaTopic.name) is not copied: \(error)")
         }
@@ -479,19 +491,6 @@ public final class BackupRun {
             isComplete = false
             partialGroups = NameSet(groups.found.map(\.id))
         }
-        var commits: [BackupContent.Commit] = []
-        for group in groups.found {
-            let offsets = try await Admin(sharingTimeoutOf: client).offsets(
-                of: group.id, isShareGroup: group.isShareGroup)
-            for partition in offsets.keys.inOrder() where topics.contains(partition.topic) {
-                guard let found = offsets[partition] else { continue }
-                commits.append(
-                    BackupContent.Commit(
-                        group: group.id, partition: partition, offset: found.offset, metadata: found.metadata,
-                        isShared: group.isShareGroup)
-                )
-            }
-        }
-        return commits
+        return try await BackupContent.Commit.read(of: groups.found, in: topics, client)
     }
 }

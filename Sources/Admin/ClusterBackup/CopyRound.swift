@@ -22,7 +22,6 @@ struct CopyRound {
         isStopRequested: () -> Bool
     ) async throws -> Unavailable {
         var configuration = ConsumerConfiguration()
-        configuration.isolation = .readCommitted
         // Each batch is checked before it is written.
         configuration.checksChecksums = false
         let consumer = try Consumer(client, configuration)

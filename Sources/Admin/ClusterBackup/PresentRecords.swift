@@ -30,7 +30,9 @@ struct PresentRecords {
     /// has left nothing to compare.
     func batches(at offsets: [TopicPartition: Offset]) async throws -> [TopicPartition: RecordBatchHeader?] {
         if offsets.isEmpty { return [:] }
-        let consumer = try Consumer(client)
+        var configuration = ConsumerConfiguration()
+        configuration.isolation = .readUncommitted
+        let consumer = try Consumer(client, configuration)
         defer { consumer.close() }
         consumer.assign(offsets.mapValues { StartPosition.offset($0) })
         var batches: [TopicPartition: RecordBatchHeader?] = [:]

@@ -83,9 +83,7 @@ struct PresentSchemas {
 
     static let denial = "this user lacks permissions on \(SchemaTopic.name)"
 
-    static func warning(_ reason: String) -> String {
-        "the schemas stay behind, because \(reason); the IDs in restored records may mean other schemas here"
-    }
+    static func warning(_ reason: String) -> String { "the schemas stay behind, because \(reason)" }
 }
 
 extension SchemaLog {

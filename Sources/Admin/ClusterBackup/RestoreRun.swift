@@ -25,6 +25,8 @@ public final class RestoreRun {
         public var store = SettingValues()
 
         public init() {}
+
+        var isWhole: Bool { topics.isEmpty && newName == nil }
     }
 
     private let options: Options
@@ -41,6 +43,8 @@ public final class RestoreRun {
     private var newestTimes: NameDictionary<Int64> = [:]
     private let isWhole: Bool
     private var isClean = true
+    /// Whether the cluster does not get the chosen schemas.
+    private var leavesSchemas = false
     /// The new offset of each committed one.
     private var translated: [TopicPartition: [Offset: Offset]] = [:]
 
@@ -65,19 +69,21 @@ public final class RestoreRun {
                 "the last run of dmq backup did not end; run it again, or restore what there is with "
                     + "--incomplete")
         }
-        isWhole = options.topics.isEmpty && options.newName == nil
+        isWhole = options.isWhole
         selection = try RestoreSelection(content, options)
     }
 
     /// Creates missing topics and writes what the cluster does not have yet. Call it once.
     public func run() async throws -> CopySummary {
+        if isWhole { try await content.requireAuthorizer(client) }
         topics = try selection.restorableTopics(folder, complain: complain)
         let target = try await RestoreTarget(Admin(sharingTimeoutOf: client))
         let protection = TopicSettings.isProtected.name
         let protected = NameSet(topics.filter { $0.isOn(protection) }.map(\.name))
-        adaptSettings(to: target)
+        let notes = adaptSettings(to: target)
         let storedID = try folder.producerID(cluster: target.clusterID)
         let schemas = try await prepareSchemas(target)
+        if schemas.isEmpty { try await leaveOutMisreadTopics() }
         let (others, complete) = try await prepareTopics(target)
         let restored = schemas + others
         let total = restored.flatMap(\.topic.partitions).reduce(0) { $0 + $1.recordCount }
@@ -89,12 +95,13 @@ public final class RestoreRun {
         let present = try await wholeTopics(among: written)
         for topic in restored where !failedTopics.contains(topic.topic.name) {
             try await topic.finish(target)
-            await warnOfRetention(topic.topic.name)
+            if let note = notes[topic.topic.name] { observer.warn(note) }
+            await reportExpiry(of: topic.topic.name)
         }
         let commits = translatedCommits()
         if options.newName == nil {
             _ = await RestoreTarget.addCommits(commits, client, complain: complain)
-            if isWhole { try await content.restoreClusterSettings(to: target, client, complain: complain) }
+            if isWhole { try await restoreClusterSettings(to: target, beside: written) }
             await restoreGroupSettings(of: NameSet(commits.map(\.group)))
         }
         // Last, because a protected topic would refuse the backup's default retention.
@@ -141,8 +148,8 @@ public final class RestoreRun {
         }
     }
 
-    /// The records of an old backup would otherwise vanish minutes after a restore that has succeeded.
-    private func warnOfRetention(_ topic: String) async {
+    /// A restore has not succeeded if the records of an old backup vanish minutes later.
+    private func reportExpiry(of topic: String) async {
         let (policy, retention) = (TopicSettings.cleanupPolicy.name, TopicSettings.retentionMilliseconds.name)
         guard let newest = newestTimes[topic], newest >= 0,
             let settings = try? await Admin(sharingTimeoutOf: client).describeSettings(
@@ -151,7 +158,7 @@ public final class RestoreRun {
             let limit = settings.first(where: { $0.name == retention })?.value.flatMap({ Int64($0) }),
             limit >= 0, SystemClock().wallClockMilliseconds().subtractingSaturated(newest) > limit
         else { return }
-        observer.warn(
+        complain(
             "all records of \(topic) are older than its \(retention), so the cluster will remove them; "
                 + "--to NEW-NAME writes a copy that keeps them")
     }
@@ -168,10 +175,14 @@ public final class RestoreRun {
         fail(topic, RestoreSelection.advice(isArchived: damage.isArchived))
     }
 
-    /// Leaves out settings that the cluster would refuse after all records were written.
-    private func adaptSettings(to target: RestoreTarget) {
+    /// Adds the retention that the cluster's defaults lack, and leaves out settings that it would refuse
+    /// after all records were written.
+    /// - Returns: notes for the topics that get these settings.
+    private func adaptSettings(to target: RestoreTarget) -> NameDictionary<String> {
+        var notes: NameDictionary<String> = [:]
         let enable = TopicSettings.remoteStorageEnable.name
         for (place, topic) in topics.enumerated() {
+            (topics[place].settings, notes[topic.name]) = selection.settings(of: topic, in: target)
             topics[place].settings.removeAll { $0.name == TopicSettings.remoteRestoreFolder.name }
             topics[place].settings.removeAll { $0.name == TopicSettings.isProtected.name }
             // Kafka does not know it, and a copy must not be deleted with the queue of its original.
@@ -180,6 +191,7 @@ public final class RestoreRun {
             topics[place].settings.removeAll { $0.name == enable }
             observer.warn("\(topic.name) does not get \(enable), because the cluster has no tiered storage")
         }
+        return notes
     }
 
     /// Takes `_schemas` out of the topics, and creates it first: the registry is read-only from then on,
@@ -215,9 +227,33 @@ public final class RestoreRun {
         }
         if case .leave(let reason) = verdict {
             observer.warn(PresentSchemas.warning(reason))
+            leavesSchemas = true
             if isWhole || TopicChoice(options.topics).includes(topic.name) { isClean = false }
         }
         return []
+    }
+
+    /// Leaves out the topics with records that the cluster's registry would decode with another schema.
+    private func leaveOutMisreadTopics() async throws {
+        guard options.includesSchemas,
+            let saved = content.topics.first(where: {
+                $0.name == SchemaTopic.name && $0.partitions.count == 1
+            })
+        else { return }
+        let log: SchemaLog
+        // The damage is reported with the topic, if that is chosen.
+        do { log = try schemaLog(of: saved) } catch is BackupDamage { return }
+        let foreign = try await ForeignSchemas(log, includesMissing: leavesSchemas, client)
+        for topic in topics {
+            do {
+                if let id = try foreign.firstID(in: topic, folder) {
+                    fail(topic.name, ForeignSchemas.refusal(id))
+                }
+            } catch let damage as BackupDamage {
+                try fail(topic.name, damage)
+            }
+        }
+        topics.removeAll { failedTopics.contains($0.name) }
     }
 
     private func schemaLog(of topic: BackupContent.Topic) throws -> SchemaLog {
@@ -439,6 +475,17 @@ public final class RestoreRun {
             moved.offset = offset
             return moved
         }
+    }
+
+    private func restoreClusterSettings(to target: RestoreTarget, beside written: [BackupContent.Topic])
+        async throws
+    {
+        let names = NameSet(written.map(\.name) + [SchemaTopic.name])
+        let hasOtherTopics = try await Admin(sharingTimeoutOf: client).describeTopics().keys.contains {
+            !names.contains($0) && InternalTopic(name: $0) == nil
+        }
+        try await content.restoreClusterSettings(
+            to: target, hasOtherTopics: hasOtherTopics, client, complain: complain)
     }
 
     /// After the settings of the cluster, which may allow the name of a dead-letter topic.

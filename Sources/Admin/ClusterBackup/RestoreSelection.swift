@@ -8,14 +8,24 @@ struct RestoreSelection {
     let commits: [BackupContent.Commit]
     private let topics: [BackupContent.Topic]
     private let options: RestoreRun.Options
+    /// The settings for all brokers, if they are restored.
+    private let brokerSettings: [BackupContent.ChangedSetting]
+    /// Topics that get records back which their cluster had deleted.
+    private var topicsWithDeletedRecords = NameSet()
 
     /// - Throws: if the options do not fit the backup.
     init(_ content: BackupContent, _ options: RestoreRun.Options) throws {
         self.options = options
+        brokerSettings = options.isWhole ? content.brokerSettings : []
         let chosen = try content.topics(in: TopicChoice(options.topics))
         guard let pattern = options.newName else {
             topics = chosen
             commits = content.commits
+            for topic in chosen where options.includesDeletedRecords {
+                if topic.partitions.contains(where: { $0.start ?? .zero > .zero }) {
+                    topicsWithDeletedRecords.insert(topic.name)
+                }
+            }
             return
         }
         // A registry reads only the topic with this name.
@@ -84,6 +94,32 @@ struct RestoreSelection {
             complain("\(topic.name) is not restored: \(advice)")
             return nil
         }
+    }
+
+    /// The settings with which a topic keeps in the target what it kept in its own cluster.
+    /// - Returns: also a note for the operator, if the topic gets settings that it did not have.
+    func settings(of topic: BackupContent.Topic, in target: RestoreTarget)
+        -> ([BackupContent.ChangedSetting], note: String?)
+    {
+        func values(_ settings: [BackupContent.ChangedSetting]) -> [String: String] {
+            Dictionary(settings.map { ($0.name, $0.value) }) { first, _ in first }
+        }
+        var (own, inherited) = (topic.settings, topic.inherited)
+        var reason = "the backup does not have the retention that was in force"
+        if topicsWithDeletedRecords.contains(topic.name) {
+            let limits = [TopicSettings.retentionMilliseconds.name, TopicSettings.retentionBytes.name]
+            own.removeAll { limits.contains($0.name) }
+            inherited?.removeAll { limits.contains($0.name) }
+            reason = "retention could remove the deleted records again"
+        }
+        let known = values(own + (inherited ?? []))
+        let added = target.settingsNeeded(
+            for: TopicRetention.unlimited.overridden(by: known), later: brokerSettings
+        )
+        .filter { setting in !own.contains { $0.name == setting.name } }
+        let guessed = added.filter { known[$0.name] == nil }.map { "\($0.name)=\($0.value)" }
+        let note = "\(topic.name) gets \(guessed.joined(separator: " and ")), because \(reason)"
+        return (own + added, guessed.isEmpty ? nil : note)
     }
 
     static func advice(isArchived: Bool) -> String {

@@ -7,6 +7,7 @@ internal import Settings
 /// What a restore needs to know of the cluster that it writes to. It is read once, at the start.
 struct RestoreTarget {
     static let minimumSetting = "min.insync.replicas"
+    private static let otherBrokerMilliseconds: Int64 = 2_000
 
     let clusterID: String
     /// Brokers that are registered, also those that restart just now; at least 1.
@@ -16,6 +17,8 @@ struct RestoreTarget {
     /// The value for topics without their own.
     let minimumInSyncReplicas: String?
     let hasTieredStorage: Bool
+    /// The settings of each broker that is online.
+    private let brokerSettings: [SettingValues]
 
     init(_ admin: Admin) async throws {
         let cluster = try await admin.describeCluster(includesFenced: true)
@@ -24,8 +27,21 @@ struct RestoreTarget {
         let limits = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"]
         let brokerLimits = limits.map { "log.\($0)" }
         let (url, enable) = (BrokerSettings.remoteStorageURL.name, BrokerSettings.remoteSystemEnable.name)
-        let known = try await admin.describeSettings(
-            of: .broker(broker.id), names: brokerLimits + [Self.minimumSetting, url, enable])
+        let known = try await admin.describeSettings(of: .broker(broker.id))
+        var described = [known]
+        for other in online.dropFirst() {
+            // A broker that has just stopped is still listed.
+            if let entries = try? await admin.within(milliseconds: Self.otherBrokerMilliseconds)
+                .describeSettings(of: .broker(other.id))
+            {
+                described.append(entries)
+            }
+        }
+        brokerSettings = described.map { entries in
+            var texts: [String: String] = [:]
+            for entry in entries { texts[entry.name] = entry.value }
+            return SettingValues().replacing(.file, with: texts).values
+        }
         // Kafka has only the switch, and dmq needs only the URL.
         let isEnabled: Bool? = known.first { $0.name == enable }?.value.flatMap { Bool(settingText: $0) }
         hasTieredStorage = isEnabled ?? known.contains { $0.name == url && $0.value != nil }
@@ -34,6 +50,39 @@ struct RestoreTarget {
         brokerCount = cluster.brokers.count
         timestampLimits = hasLimits ? limits : ["message.timestamp.difference.max.ms"]
         minimumInSyncReplicas = known.first { $0.name == Self.minimumSetting }?.value
+    }
+
+    /// The settings that a topic needs to keep as much in this cluster, whichever brokers it is on.
+    /// - Parameter later: settings for all brokers that the cluster may get afterwards.
+    func settingsNeeded(
+        for retention: TopicRetention, later: [BackupContent.ChangedSetting]
+    ) -> [BackupContent.ChangedSetting] {
+        let all = brokerSettings + (later.isEmpty ? [] : brokerSettings.map { Self.changed($0, by: later) })
+        let needed = all.flatMap { retention.settingsNeeded(under: Self.topicDefaults($0)) }
+        return Dictionary(needed.map { ($0.name, $0.value) }) { first, _ in first }
+            .sorted { $0.key < $1.key }.map { .init(name: $0.key, value: $0.value) }
+    }
+
+    /// Whether a setting for all brokers would remove records of topics that rely on the defaults.
+    func wouldKeepLess(with setting: BackupContent.ChangedSetting) -> Bool {
+        brokerSettings.contains { present in
+            var values: [String: String] = [:]
+            for name in TopicRetention.settingNames { values[name] = Self.topicDefaults(present)(name) }
+            let changed = Self.topicDefaults(Self.changed(present, by: [setting]))
+            return !TopicRetention(values).settingsNeeded(under: changed).isEmpty
+        }
+    }
+
+    private static func changed(_ values: SettingValues, by settings: [BackupContent.ChangedSetting])
+        -> SettingValues
+    {
+        var texts = values.texts(in: .file)
+        for setting in settings { texts[setting.name] = setting.value }
+        return values.replacing(.file, with: texts).values
+    }
+
+    private static func topicDefaults(_ broker: SettingValues) -> (String) -> String? {
+        TopicSettingValues(broker: broker, own: [:], replicationFactor: 1).text
     }
 
     /// Creates a topic, with fewer replicas if the cluster has too few brokers.

@@ -25,6 +25,8 @@ public struct IncomingRecord {
     public private(set) var partition: Int32?
     /// The number of partitions of the topic that the record was exported from.
     public private(set) var partitionCount: Int32?
+    /// The retention and cleanup policy of that topic, where they keep more than the defaults.
+    public private(set) var topicSettings: [String: String] = [:]
     public private(set) var timestamp: Timestamp?
     /// Whether it was read from a topic, and not written by hand.
     public private(set) var isExported = false
@@ -38,7 +40,7 @@ public struct IncomingRecord {
     private static let names = FormObject.Names(
         [
             "key", "value", "headers", "partition", "offset", "timestamp", "topic", "timestampType",
-            "partitionCount",
+            "partitionCount", "topicSettings",
         ]
             + PartFields.value.all + PartFields.key.all + ["deliveryCount", "reason", "receipt", "isCut"]
             + ["cause", "exitStatus", "errorOutput"])
@@ -75,6 +77,12 @@ public struct IncomingRecord {
         dropOutdatedLabels()
         partition = try object.number("partition", from: Int32(0))
         partitionCount = try object.number("partitionCount", from: Int32(1))
+        if let settings = object["topicSettings"] {
+            guard case .object(let fields) = settings, fields.allSatisfy({ $0.value.text != nil }) else {
+                throw RecordFault("topicSettings must be an object of strings")
+            }
+            for (name, value) in fields { topicSettings[name] = value.text }
+        }
         timestamp = try Self.time(object, now: now).map { Timestamp($0) }
     }
 

@@ -7,7 +7,8 @@ internal import TextFormats
 public struct RetentionCheck: Sendable {
     /// Nil if nothing expires, or the broker replaces the timestamps.
     private let milliseconds: Int64?
-    private let isKnown: Bool
+    /// False if the user may not see the settings.
+    public let isKnown: Bool
     private let topic: String
 
     /// The settings of the topic that decide.

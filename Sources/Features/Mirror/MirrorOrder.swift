@@ -146,6 +146,7 @@ public struct MirrorOrder: Sendable {
         }
         let taken = mirror.selection(in: source).filter { metadata.topics[$0] != nil }
         guard taken.isEmpty else { throw MirrorFailure(TopicPlan.conflict(taken, metadata)) }
+        if let conflict = mirror.schemaConflict(with: source, metadata) { throw MirrorFailure(conflict) }
         return update
     }
 

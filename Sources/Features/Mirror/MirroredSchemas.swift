@@ -25,8 +25,7 @@ public enum MirroredSchemas: Sendable {
 
     /// The note for schemas that a mirror does not copy.
     public static func warning(_ reason: String) -> String {
-        "\(TopicPlan.warningPrefix)the schemas stay behind, because \(reason); "
-            + "the IDs in copied records may mean other schemas at the target"
+        "\(TopicPlan.warningPrefix)the schemas stay behind, because \(reason)"
     }
 
     /// Why a mirror cannot begin to take the schemas along; nil if it can.
@@ -41,6 +40,25 @@ public enum MirroredSchemas: Sendable {
 }
 
 extension MirrorImage {
+    /// Why this cluster's registry would decode copied records with other schemas; nil if it would not, or if
+    /// the operator has left `_schemas` out.
+    func schemaConflict(with source: SourceView, _ metadata: MetadataImage) -> String? {
+        let name = SchemaTopic.name
+        // After a reversal one registry is a copy of the other, and has skipped its IDs.
+        guard schemas == .takenAlong, self[.generation] == nil, let original = source.topics[name],
+            let own = metadata.topics[name]
+        else { return nil }
+        if let copy = metadata.mirrors.topics[own.id],
+            copy.mirror == self.name || copy.sourceID == original.id
+        {
+            return nil
+        }
+        return
+            "both clusters have their own schemas, so the IDs in copied records would mean other ones here; "
+            + "if the topics have no such IDs, or their consumers use the source's registry, add "
+            + "--exclude-topic \(name)"
+    }
+
     /// The topics that a new mirror would copy now, and what an operator has to know about its schemas.
     public func preview(of source: SourceView, _ metadata: MetadataImage) -> (
         topics: [String], notes: [String]

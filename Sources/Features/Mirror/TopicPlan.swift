@@ -137,6 +137,9 @@ public struct TopicPlan: Sendable {
                 updates.append(view.update([change]))
             }
         }
+        if let conflict = view.mirror.schemaConflict(with: source, metadata) {
+            holdNewTopics(because: conflict)
+        }
         if !taken.isEmpty { problems.append(Self.conflict(taken, metadata)) }
         if !unread.isEmpty {
             problems.append("the source does not tell the settings of \(shortList(unread, limit: 5))")
@@ -160,6 +163,12 @@ public struct TopicPlan: Sendable {
             if wanted != present[setting.name] { changes.append(.init(name: setting.name, value: wanted)) }
         }
         return changes
+    }
+
+    /// Reports a problem, and drops the updates that would create topics.
+    public mutating func holdNewTopics(because problem: String) {
+        problems.append(problem)
+        updates.removeAll { [view] in $0.topics.contains { view[$0.name] == nil } }
     }
 
     /// Adds the changes to the settings of share groups and streams groups.
@@ -235,6 +244,12 @@ public struct TopicPlan: Sendable {
             if update.addedRules.isEmpty { return }
         }
         updates.insert(update, at: 0)
+    }
+
+    /// Whether the source has ACLs for this mirror that this cluster lacks.
+    public func lacksRules(_ rules: DescribeACLsResponse, _ metadata: MetadataImage) -> Bool {
+        let new = updates.flatMap(\.topics).map(\.name)
+        return RulePlan(view, adding: new, metadata).update(rules)?.addedRules.isEmpty == false
     }
 
     /// Why ACLs that the source lacks may be lost rather than revoked.

@@ -85,13 +85,19 @@ private final class MirrorRequest {
         let definition = try order.definition(core.metadata)
         let cluster = SourceCluster(definition, context.broker)
         cluster.describe(nil, attempts: definition.list(.source).count) { [self] result in
-            cluster.close()
             source = try? result.get()
-            if case .failure(let failure) = result { return MirrorHandlers.refuse(failure, context) }
-            if isOwnCluster {
-                return MirrorHandlers.refuse(MirrorFailure("the source is this cluster itself"), context)
+            func end(_ failure: MirrorFailure?) {
+                cluster.close()
+                if let failure { MirrorHandlers.refuse(failure, context) } else { plan() }
             }
-            plan()
+            if case .failure(let failure) = result { return end(failure) }
+            if isOwnCluster { return end(MirrorFailure("the source is this cluster itself")) }
+            guard order.operation == .create, definition[.acls] != "false", context.broker.accessPolicy == nil
+            else { return end(nil) }
+            cluster.ask(TopicFollower.allRules, 1...3, of: nil) { answer in
+                let hasRules = (try? answer.get())?.body.resources.isEmpty == false
+                end(hasRules ? MirrorFailure(TopicFollower.missingAuthorizer) : nil)
+            }
         }
     }
 

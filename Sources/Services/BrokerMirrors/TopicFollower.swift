@@ -33,6 +33,12 @@ final class TopicFollower {
     private static let rulesPause = Duration.seconds(300)
     /// One broker of the source may be down.
     private static let attemptCount = 2
+    static var allRules: DescribeACLsRequest {
+        let all = AccessControlCode.any
+        return DescribeACLsRequest(
+            resourceTypeFilter: all, resourceNameFilter: nil, patternTypeFilter: all, principalFilter: nil,
+            hostFilter: nil, operation: all, permissionType: all)
+    }
 
     init(_ mirror: MirrorImage, _ target: TargetCluster) {
         self.target = target
@@ -171,23 +177,19 @@ final class TopicFollower {
         }
     }
 
+    static let missingAuthorizer =
+        "the source has ACLs, but this cluster enforces none; set \(BrokerSettings.authorizer.name), "
+        + "or use --acls false"
+
     /// Why this cluster allows more than the copied ACLs do.
     private var openness: String? {
-        guard let policy = target.broker.accessPolicy else {
-            return
-                "the source has ACLs, but this cluster enforces none; set \(BrokerSettings.authorizer.name)"
-        }
-        guard policy.allowsEveryoneWithoutEntries else { return nil }
+        guard target.broker.accessPolicy?.allowsEveryoneWithoutEntries == true else { return nil }
         return "topics and groups without ACLs are open to all users here, because of "
             + BrokerSettings.allowsEveryoneWithoutEntries.name
     }
 
     private func planRules(_ topics: TopicPlan, _ found: SourceView, _ done: @escaping (TopicPlan) -> Void) {
-        let all = AccessControlCode.any
-        let request = DescribeACLsRequest(
-            resourceTypeFilter: all, resourceNameFilter: nil, patternTypeFilter: all, principalFilter: nil,
-            hostFilter: nil,
-            operation: all, permissionType: all)
+        let request = Self.allRules
         var tagged = request
         tagged.unknownTaggedFields = [
             AskingClusterField.make(text: target.core.clusterID),
@@ -198,6 +200,10 @@ final class TopicFollower {
             switch result.map(\.body) {
             case .success(let rules) where rules.errorCode == .none:
                 noteOffset(rules.unknownTaggedFields)
+                if target.broker.accessPolicy == nil, plan.lacksRules(rules, target.core.metadata) {
+                    plan.holdNewTopics(because: Self.missingAuthorizer)
+                    break
+                }
                 plan.addRules(rules, found, target.core.metadata)
                 if let openness { plan.notes.append(TopicPlan.warningPrefix + openness) }
             case .success(let rules) where rules.errorCode == .securityDisabled:

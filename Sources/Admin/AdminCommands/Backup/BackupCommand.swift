@@ -52,7 +52,7 @@ enum BackupCommand {
         summary: "only this topic, or topics that match a pattern such as 'events-*'")
 
     static let schemasOption = CommandOption(
-        "skip-schemas", .flag, summary: "leave out the registry's topic _schemas")
+        "skip-schemas", .flag, summary: "leave out _schemas, and do not check the schema IDs in records")
 
     private static let pruneOption = CommandOption(
         "prune", .duration, placeholder: "AGE",
@@ -82,6 +82,7 @@ enum BackupCommand {
             "The exit status is 1 also if records were deleted before the backup had them, if the cluster "
                 + "has lost records that the backup had, or if a part of the backup was missing or damaged. "
                 + "Such a partition is copied again.",
+            "A topic that this user may not describe or read makes the backup incomplete.",
             "Passwords of users cannot be read from a cluster and are not in a backup.",
         ])
 }

@@ -104,6 +104,7 @@ struct GroupReport {
         }
         if starts.isEmpty { return result }
         var configuration = ConsumerConfiguration()
+        configuration.isolation = .readUncommitted
         configuration.partitionByteCount = 1
         configuration.resetPosition = .earliest
         let consumer = try Consumer(client, configuration)

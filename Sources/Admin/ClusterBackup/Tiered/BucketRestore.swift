@@ -43,6 +43,8 @@ public final class BucketRestore {
     private let clock = SystemClock()
     /// Of the tiered partitions. Group offsets in others would be in the way of those from a backup.
     private var ends: [TopicPartition: Offset] = [:]
+    /// Nil unless the cluster keeps other schemas than those of the archive.
+    private var foreignSchemas: ForeignSchemas?
 
     private static let folderSetting = TopicSettings.remoteRestoreFolder.name
     /// The manifests of all topics go through the metadata log.
@@ -93,6 +95,7 @@ public final class BucketRestore {
                 } else if let found = existing[topic.name] {
                     try await checkExisting(topic, id: found.id, own)
                 } else {
+                    try checkSchemas(of: topic, in: archive)
                     try await create(topic, target, defaults)
                 }
                 restored.append(topic)
@@ -123,6 +126,7 @@ public final class BucketRestore {
             if let reason = try await schemas.restore(to: target, client, warn: warn) {
                 warn(PresentSchemas.warning(reason))
                 if isChosen { isClean = false }
+                foreignSchemas = try await ForeignSchemas(schemas.log, includesMissing: true, client)
             } else {
                 topicCount += 1
             }
@@ -131,6 +135,15 @@ public final class BucketRestore {
             complain("the schemas are not restored: \(error)")
         }
         return true
+    }
+
+    /// - Throws: if the cluster's registry would decode the topic's records with other schemas.
+    private func checkSchemas(of topic: Archive.Topic, in chosen: Archive) throws {
+        guard topic.folder != nil, let foreignSchemas else { return }
+        let all = bucket.archives.first { $0.archive == chosen.archive }?.topics ?? chosen.topics
+        if let id = foreignSchemas.firstID(ofTopic: topic.name, among: all.map(\.name)) {
+            throw CommandFailure(ForeignSchemas.refusal(id))
+        }
     }
 
     private func choose(_ name: String?, own: Archive?, topics: [String]) throws -> Archive {

@@ -59,7 +59,8 @@ package enum ConsumeCommand {
                 summary: "how to print a record: \(RecordFormatter.help)"),
             CommandOption(
                 "committed", aliases: ["read-committed"], .flag,
-                summary: "skip records of open and aborted transactions"),
+                summary: "skip records of open and aborted transactions, the default"),
+            CommandOption("uncommitted", .flag, summary: "also print records of such transactions"),
             CommandOption(
                 "rack", .text, placeholder: "RACK",
                 summary: "read from the replicas in this rack, if it has any [client.rack]"),
@@ -85,7 +86,8 @@ package enum ConsumeCommand {
                 + "command goes on, and its exit status is 1.",
             "On a terminal, control characters and binary data are escaped, and 4 or 8 binary bytes are "
                 + "shown as a number. Pipes and files get the bytes.",
-            "With --group, --from is for partitions without a committed offset.",
+            "With --group, --from is for partitions without a committed offset. If records after that offset "
+                + "were deleted, the command names them and continues at the earliest record.",
             "With --share, a new group begins at the end unless its share.auto.offset.reset says "
                 + "otherwise, and --exit waits until all records are finished or delayed.",
         ])
@@ -127,17 +129,32 @@ struct ConsumeOptions {
         formatter = try RecordFormatter(command.text("format"))
         timeoutMilliseconds = command.duration("timeout").wholeMilliseconds
         var configuration = ConsumerConfiguration()
-        configuration.isolation = command.flag("committed") ? .readCommitted : .readUncommitted
+        if command.flag("uncommitted") {
+            if command.flag("committed") {
+                throw .badValue(option: "--uncommitted", value: "true", reason: "--committed contradicts it")
+            }
+            configuration.isolation = .readUncommitted
+        }
         configuration.checksChecksums = !command.flag("no-checksums")
         // Retention may have deleted the records after a committed offset.
-        if group != nil { configuration.resetPosition = start == .latest ? .latest : .earliest }
+        if group != nil { configuration.resetPosition = .earliest }
+        configuration.recordsSkipped = { [host = CommandHost.current] partition, offsets in
+            // The client's thread does not know where the command's messages go.
+            CommandHost.$current.withValue(host) {
+                Terminal.complain(
+                    "warning: \(partition): offsets \(offsets.lowerBound) to \(offsets.upperBound - 1) were "
+                        + "deleted before the group read them")
+            }
+        }
         self.configuration = configuration
     }
 
     private static func shareGroup(_ command: ParsedCommand) throws(CommandLineError) -> String? {
         guard let group = command.textIfGiven("share") else { return nil }
         if group.isEmpty { throw .badValue(option: "--share", value: group, reason: "a group needs a name") }
-        let others = ["group", "partition", "from", "from-beginning", "from-time", "last", "committed"]
+        let others = [
+            "group", "partition", "from", "from-beginning", "from-time", "last", "committed", "uncommitted",
+        ]
         guard let other = others.first(where: command.has) else { return group }
         throw .badValue(
             option: "--share", value: group,

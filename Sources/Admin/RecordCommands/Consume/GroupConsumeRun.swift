@@ -26,9 +26,9 @@ final class GroupConsumeRun {
         self.printer = printer
         let consumer = try Consumer(client, options.configuration)
         self.consumer = consumer
-        member = GroupMember(client, GroupConsumerConfiguration(groupID: options.group ?? "", topics: [])) {
-            consumer.interrupt()
-        }
+        var group = GroupConsumerConfiguration(groupID: options.group ?? "", topics: [])
+        group.fetching = options.configuration
+        member = GroupMember(client, group) { consumer.interrupt() }
     }
 
     private enum End { case done, rebalance }

@@ -1,9 +1,11 @@
 internal import Base
+internal import ClusterTools
 internal import CommandSupport
 import DMQClient
 internal import RecordForm
 import RecordFormat
 internal import SchemaFormat
+internal import Settings
 import SystemIO
 internal import TextFormats
 
@@ -20,6 +22,8 @@ final class RecordPrinter {
     private var text: [UInt8] = []
     /// The number of partitions of the topic that is being printed.
     private var partitionCount: Int?
+    /// For each topic of an export, the settings that its next line carries: only the first line has any.
+    private var topicSettings: NameDictionary<[(name: String, value: String)]> = [:]
     private var json = JSONText()
     /// How many more records `--count` allows.
     private(set) var left: Int
@@ -65,6 +69,13 @@ final class RecordPrinter {
         of partition: TopicPartition, before end: Offset, _ forEach: (Visitor) throws -> Void
     ) async throws -> Offset {
         if options.writesJSON { partitionCount = try? await client.topic(partition.topic).partitions.count }
+        if options.writesJSON, options.exits, options.shareGroup == nil, topicSettings[partition.topic] == nil
+        {
+            let defaults = TopicSettingValues(broker: SettingValues(), own: [:], replicationFactor: 1)
+            // Reading a topic needs no permission to describe its settings.
+            let retention = try? await TopicRetention(of: partition.topic, client)
+            topicSettings[partition.topic] = retention?.settingsNeeded(under: defaults.text) ?? []
+        }
         var position = Offset(.max)
         var failure: (any Error)?
         do {
@@ -124,10 +135,14 @@ final class RecordPrinter {
         _ deliveryCount: Int?
     ) throws {
         guard options.writesJSON else { return try writeText(record, decoded, partition) }
+        let settings = topicSettings[partition.topic] ?? []
+        if !settings.isEmpty { topicSettings[partition.topic] = [] }
         json.removeAll()
         json.object { json in
             json.recordFields(record, decoded, type, partition, deliveryCount: deliveryCount)
             if let partitionCount { json.field("partitionCount", partitionCount) }
+            if settings.isEmpty { return }
+            json.object("topicSettings") { json in for (name, value) in settings { json.field(name, value) } }
         }
         try output.line(json)
     }

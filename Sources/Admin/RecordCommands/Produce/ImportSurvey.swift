@@ -14,7 +14,9 @@ final class ImportSurvey {
 
     /// Decoded values may have fields of these names too.
     private static let hashLimit = 100_000
-    private static let nameEnds = ["partition", "partitionCount", "keySchema", "valueSchema"].map(
+    private static let nameEnds = [
+        "partition", "partitionCount", "keySchema", "valueSchema", "topicSettings",
+    ].map(
         end(ofName:))
     private static let timeEnd = end(ofName: "timestamp")
     /// In milliseconds. A file that begins with its newest record is not parsed twice because of that.

@@ -6,15 +6,24 @@ internal import KafkaProtocol
 internal import RecordForm
 internal import Settings
 
-/// The partitions that the lines of an import ask for.
+/// The partitions and settings that the lines of an import ask for.
 struct PartitionNeeds {
     private(set) var highest: (partition: Int32, place: InputPlace)?
     /// The number of partitions of the exported topic. Older exports do not have it.
     private(set) var declaredCount: Int32?
     /// What the exported records need. A slip in a line that is written by hand must not make a huge topic.
     private(set) var exportedCount: Int32 = 0
+    /// The retention and cleanup policy of the first exported topic that names any.
+    private(set) var settings: [(name: String, value: String)] = []
+
+    var isExport: Bool { exportedCount > 0 }
 
     mutating func add(_ record: IncomingRecord, at place: InputPlace) {
+        if settings.isEmpty {
+            settings = TopicRetention.settingNames.compactMap { name in
+                record.topicSettings[name].map { (name, $0) }
+            }
+        }
         guard let partition = record.partition else { return }
         if partition > highest?.partition ?? -1 { highest = (partition, place) }
         if let count = record.partitionCount { declaredCount = max(declaredCount ?? 0, count) }
@@ -23,15 +32,16 @@ struct PartitionNeeds {
     }
 }
 
-/// The topic of `dmq produce`. If an import creates it, it gets the partitions of the export.
+/// The topic of `dmq produce`. If an import creates it, it gets the partitions and the retention of the
+/// export.
 final class ImportTarget {
     private let options: ProduceOptions
     private let client: Client
     private let producer: Producer
     private var isAskedFor = false
     private var isPrepared = false
-    /// Only a topic that this run has created is enlarged.
-    private var isNew = false
+    /// Only a topic that this run has created is changed.
+    private(set) var isNew = false
     private var partitionCount = 0
     private var hasWarned = false
 
@@ -49,10 +59,9 @@ final class ImportTarget {
     /// - Throws: `BadLine` if they do not fit.
     func fit(_ needs: PartitionNeeds) async throws {
         isAskedFor = true
-        guard options.partition == nil, !options.repartitions, let highest = needs.highest else {
-            return try await prepare()
-        }
-        if !isPrepared, needs.exportedCount > 0 { try await create(needs) }
+        let keepsPartitions = options.partition == nil && !options.repartitions
+        if !isPrepared, needs.isExport { try await create(needs, keepsPartitions: keepsPartitions) }
+        guard keepsPartitions, let highest = needs.highest else { return try await prepare() }
         try await prepare()
         if isNew, needs.exportedCount > partitionCount {
             try await addPartitions(upTo: needs.exportedCount)
@@ -87,7 +96,7 @@ final class ImportTarget {
     }
 
     /// Creates a missing topic, unless the brokers are known not to do so for producers.
-    private func create(_ needs: PartitionNeeds) async throws {
+    private func create(_ needs: PartitionNeeds, keepsPartitions: Bool) async throws {
         let admin = Admin(client)
         guard case .failure(let absence) = try await admin.describeTopics([topic])[topic],
             absence.code == .unknownTopicOrPartition
@@ -102,7 +111,8 @@ final class ImportTarget {
                 "there is no topic \(topic); run dmq topic create \(topic) --partitions \(count)")
         }
         do throws(ClientError) {
-            _ = try await admin.createTopics([NewTopic(topic, partitions: count)])[topic]?.get()
+            let new = NewTopic(topic, partitions: keepsPartitions ? count : nil, settings: needs.settings)
+            _ = try await admin.createTopics([new])[topic]?.get()
             isNew = true
         } catch {
             // `prepare` explains a wrong name.

@@ -93,7 +93,8 @@ package enum ProduceCommand {
         notes: [
             "A line may have 64 MiB. With --from-json, --partition and --timestamp replace those of the "
                 + "lines, --header adds one, and the first bad line ends the command. A new topic gets the "
-                + "partitions of the export, and files are checked for partitions and schemas first.",
+                + "partitions and the retention of the export. Files are checked for partitions, schemas and "
+                + "records that are too old for the topic first.",
             "With --schema, empty lines are skipped unless --null makes them tombstones, and the first line "
                 + "that does not fit ends the command.",
         ])

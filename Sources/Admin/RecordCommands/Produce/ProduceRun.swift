@@ -45,7 +45,7 @@ final class ProduceRun {
         try await lineImport.checkChoices()
         if !options.readsJSON {
             try await target.prepare()
-            await warnings.checkRetention(of: options.timestamp, at: nil)
+            try await warnings.checkRetention(of: options.timestamp, at: nil)
         }
         var badLine: BadLine?
         do {
@@ -162,7 +162,7 @@ final class ProduceRun {
         var record = incoming.content
         record.headers += options.headers
         await warnings.checkSchemas(of: record, at: place)
-        await warnings.checkRetention(of: options.timestamp ?? incoming.timestamp, at: place)
+        try await checkRetention(of: options.timestamp ?? incoming.timestamp, at: place)
         let (place, imported, report) = (place, imported, options.prints ? report : nil)
         do {
             try await producer.enqueue(
@@ -182,6 +182,11 @@ final class ProduceRun {
         try report?.write(to: output)
     }
 
+    private func checkRetention(of time: Timestamp?, at place: InputPlace) async throws {
+        let isImport = options.timestamp == nil && survey.needs.isExport
+        try await warnings.checkRetention(of: time, at: place, importingTo: isImport ? target : nil)
+    }
+
     private func enqueueEncoded(_ bytes: [UInt8]) async throws {
         for line in options.hasJSONLines ? LineImport.lines(ofJSON: bytes) : [bytes] {
             let (key, value) = keyAndValue(line)
@@ -199,7 +204,7 @@ final class ProduceRun {
         if isAtEnd || lines.contains(where: { !RecordReader.isBlank($0[...]) }) {
             try await target.fit(survey.needs)
             if options.timestamp == nil, let (time, place) = survey.oldest {
-                await warnings.checkRetention(of: time, at: place)
+                try await checkRetention(of: time, at: place)
             }
         }
         for line in lines {

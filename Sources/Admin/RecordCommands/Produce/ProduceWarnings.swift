@@ -41,7 +41,11 @@ final class ProduceWarnings {
         warn("\(text); dmq produce --\(part == .key ? "key-" : "")schema \(subject) encodes JSON", at: place)
     }
 
-    func checkRetention(of time: Timestamp?, at place: InputPlace?) async {
+    /// - Parameter target: of an export, whose records must not be lost; nil for other input.
+    /// - Throws: `BadLine` if an existing topic would delete an exported record.
+    func checkRetention(of time: Timestamp?, at place: InputPlace?, importingTo target: ImportTarget? = nil)
+        async throws
+    {
         guard watchesRetention, let time, RetentionCheck.isOld(time, now: start) else { return }
         if retention == nil {
             let entries = try? await Admin(client).describeSettings(
@@ -51,9 +55,17 @@ final class ProduceWarnings {
         }
         guard let text = retention?.warning(about: time, now: start) else { return }
         watchesRetention = false
-        warn(
-            "\(text); to keep them, first run dmq config set --topic \(topic) retention.ms=-1, or "
-                + "cleanup.policy=compact for a table", at: place)
+        if target?.isNew == true {
+            try await Admin(client).alterSettings(of: .topic(topic), [("retention.ms", .set("-1"))])
+            return Terminal.complain("note: topic \(topic) gets retention.ms=-1, to keep the old records")
+        }
+        let remedy =
+            "to keep them, first run dmq config set --topic \(topic) retention.ms=-1, or "
+            + "cleanup.policy=compact for a table"
+        if target != nil, retention?.isKnown == true, let place {
+            throw BadLine(place: place, reason: "\(text); \(remedy), or add --timestamp now")
+        }
+        warn("\(text); \(remedy)", at: place)
     }
 
     private func warn(_ text: String, at place: InputPlace?) {

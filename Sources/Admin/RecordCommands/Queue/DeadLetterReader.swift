@@ -70,7 +70,9 @@ final class DeadLetterReader {
         range = try await ReadingRange(
             positions.mapValues { .offset($0) }, client, isolation: .readUncommitted)
         if let error = range.unavailable.errors.values.first { throw error }
-        consumer = try Consumer(client)
+        var configuration = ConsumerConfiguration()
+        configuration.isolation = .readUncommitted
+        consumer = try Consumer(client, configuration)
         consumer.assign(range.starts)
     }
 
@@ -185,6 +187,7 @@ struct OriginalRecords {
             return nil
         }
         var configuration = ConsumerConfiguration()
+        configuration.isolation = .readUncommitted
         (configuration.partitionByteCount, configuration.prefetchByteCount) = (64 << 10, 1)
         let consumer = try Consumer(client, configuration)
         defer { consumer.close() }

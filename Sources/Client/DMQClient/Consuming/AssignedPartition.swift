@@ -21,6 +21,8 @@ struct AssignedPartition {
     var hasFetched = false
     /// The last offset that a look-up had found, and that the log no longer had at the fetch.
     private var expiredStart: Offset?
+    /// The position that was not in the log, until the one to continue at is known.
+    var lostPosition: Offset?
     /// The leader is being asked for the position, or whether it is valid.
     var isResolving = false
     /// Since when the metadata has had an older leader epoch than the position.

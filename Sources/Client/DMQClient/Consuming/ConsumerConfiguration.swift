@@ -22,7 +22,8 @@ public enum StartPosition: Hashable, Sendable {
 
 /// Settings of a consumer. Sizes are in bytes, times in milliseconds.
 public struct ConsumerConfiguration: Sendable {
-    public var isolation = IsolationLevel.readUncommitted
+    /// Kafka's Java client has the other default, and returns the records of aborted transactions.
+    public var isolation = IsolationLevel.readCommitted
     /// The rack or zone of the client (`client.rack`). Records come from the replica in this rack if the
     /// brokers' `replica.selector.class` allows it, as it does in new clusters.
     /// Nil: `ClientConfiguration.rack`.
@@ -42,6 +43,9 @@ public struct ConsumerConfiguration: Sendable {
     /// Where to continue if the position is not in the log any more; nil: reading throws. If a new leader
     /// lacks records that were read, any value continues at the first offset at which the logs differ.
     public var resetPosition: StartPosition?
+    /// Gets the offsets that the consumer passes over when it continues at `resetPosition`, as after
+    /// retention has deleted unread records. It is called on the client's thread, and must not block.
+    public var recordsSkipped: (@Sendable (TopicPartition, Range<Offset>) -> Void)?
     /// How long to wait for a topic that the broker does not know.
     public var topicMilliseconds: Int64 = 5_000
 

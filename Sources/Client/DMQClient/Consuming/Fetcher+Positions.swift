@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Transport
@@ -10,6 +11,18 @@ extension Fetcher {
             return fail(partition, .positionOutOfRange(partition, offset))
         }
         assigned[partition]?.restart(at: start)
+        assigned[partition]?.lostPosition = offset
+    }
+
+    /// Reports the offsets that a reset has passed over.
+    private func reportGap(in partition: TopicPartition) {
+        guard let position = assigned[partition]?.position,
+            let lost = assigned[partition]?.lostPosition.take(), lost < position
+        else { return }
+        core.configuration.log.log(
+            .warn, "the consumer's position is not in the log; records are skipped",
+            [LogField("partition", partition), LogField("position", lost), LogField("next", position)])
+        configuration.recordsSkipped?(partition, lost..<position)
     }
 
     /// Looks up the offsets of start positions.
@@ -57,6 +70,7 @@ extension Fetcher {
             case .timestamp where found.offset.rawValue < 0: assigned[partition]?.start = .latest
             default:
                 assigned[partition]?.move(to: FetchPosition(offset: found.offset, epoch: found.leaderEpoch))
+                reportGap(in: partition)
             }
         case .failure(let error):
             lookupFailed(partition, error, since: start)
@@ -85,6 +99,7 @@ extension Fetcher {
             if case .success(let found) = results[partition], let position = assigned[partition]?.position {
                 assigned[partition]?.position = max(position, found.offset)
             }
+            reportGap(in: partition)
             pump()
         }
     }

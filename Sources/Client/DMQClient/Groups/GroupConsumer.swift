@@ -46,7 +46,7 @@ public final class GroupConsumer: @unchecked Sendable {
         self.client = client
         self.configuration = configuration
         var fetching = configuration.fetching
-        fetching.resetPosition = fetching.resetPosition ?? configuration.start
+        fetching.resetPosition = fetching.resetPosition ?? .earliest
         let consumer = try Consumer(client, fetching)
         self.consumer = consumer
         let wake: @Sendable () -> Void = { [queue = consumer.queue] in queue.interrupt() }

@@ -44,7 +44,8 @@ public struct GroupConsumerConfiguration: Sendable {
     public var commitMilliseconds: Int64? = 5_000
     /// Where to begin in partitions without a committed offset.
     public var start = StartPosition.latest
-    /// How records are fetched. If it has no `resetPosition`, `start` is used.
+    /// How records are fetched. Without a `resetPosition`, a member whose offset is not in the log continues
+    /// at the earliest record.
     public var fetching = ConsumerConfiguration()
     /// Called when partitions come or go, from the task that reads. The next record waits for its end.
     public var rebalanced: (@Sendable (GroupConsumer, Rebalance) async -> Void)?

@@ -134,8 +134,9 @@ struct ClientSettings: Sendable {
         producer.requestByteCount = max(
             producer.requestByteCount, producer.batchByteCount, workload.payload.largestByteCount)
         producer.bufferByteCount = max(producer.bufferByteCount, 2 * producer.batchByteCount)
-        if workload.transactionMilliseconds != nil, !hasIsolation {
-            group.fetching.isolation = .readCommitted
+        if !hasIsolation {
+            group.fetching.isolation =
+                workload.transactionMilliseconds == nil ? .readUncommitted : .readCommitted
         }
     }
 
