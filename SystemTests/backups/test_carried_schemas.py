@@ -303,3 +303,11 @@ def test_a_reversal_leaves_the_registry_of_other_topics_writable(system):
     west.dmq("mirror promote m")
     assert BEHIND in west.dmq("mirror reverse m --save cut")
     assert register(east, "other") == 2
+
+
+def test_a_restore_from_the_bucket_keeps_the_default_retention_of_its_source(system):
+    bucket = Bucket(system)
+    west = Site(system, bucket.settings | {"log.retention.hours": 1})
+    west.dmq(bucket.restore)
+    question = "config get --topic t retention.ms"
+    assert west.dmq(question) == bucket.owner.dmq(question)

@@ -266,6 +266,7 @@ struct FakeAnswers {
                             partitions: [
                                 .init(
                                     partitionIndex: place.partition, highWatermark: state.redirectedEnd,
+                                    lastStableOffset: state.redirectedEnd,
                                     preferredReadReplica: closest, records: .inline([]))
                             ])
                     })

@@ -315,6 +315,13 @@ public final class BucketRestore {
             settings[limit.name] = "-1"
             warn("\(topic.name) gets \(limit.name)=-1, because this cluster's default would delete records")
         }
+        // An archive leaves out the limits that its cluster had at their shipped defaults.
+        for limit in [TopicSettings.retentionMilliseconds, TopicSettings.retentionBytes]
+        where topic.folder != nil && settings[limit.name] == nil && defaults[limit] >= 0
+            && (limit.defaultValue < 0 || defaults[limit] < limit.defaultValue)
+        {
+            settings[limit.name] = String(limit.defaultValue)
+        }
         try await target.createTopic(
             topic.name, partitionCount: topic.partitionCount, replicationFactor: Int(topic.replicationFactor),
             settings: settings.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, admin, warn: warn)
