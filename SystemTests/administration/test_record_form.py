@@ -303,6 +303,7 @@ def test_records_that_retention_would_delete_are_announced_first(system):
         site.run("produce t --from-json", lines([old | {"timestamp": int(time.time() - 86_400) * 1000}]))
         == ""
     )
+    assert "too old" in site.rest.post("storage/topics/t/records", old | {"offset": 0}, 400)["message"]
     for setting in "cleanup.policy=compact", "retention.ms=-1", "message.timestamp.type=LogAppendTime":
         topic = setting.partition(".")[0]
         site.run(f"topic create {topic} -c {setting}")

@@ -74,7 +74,7 @@ def test_a_hidden_topic_is_not_pruned_and_a_tiered_one_is_restored_without_a_sto
     source.dmq("backup", URL)
     Rest(source.address).allow("other", "Describe", "Topic", "events")
     assert "may not be described" in source.dmq("backup", URL, "--prune", "0", status=1)
-    assert Site(system).restored(URL, "--incomplete") == "a"
+    assert Site(system).restored(URL) == "a"
 
 
 @pytest.mark.parametrize("place", ["bucket", "folder"])

@@ -144,3 +144,24 @@ def test_a_group_behind_the_log_start_reads_what_remains_and_names_the_gap(syste
     output = site.dmq("consume t --group g --from end --exit")
     assert output.startswith("d\n") and "t-0: offsets 1 to 2 were deleted" in output
     assert site.committed() == 4
+
+
+def test_an_export_names_an_open_transaction_that_ends_it_early(system):
+    site = Site(system)
+    site.create()
+    site.write("a")
+    transaction = site.transaction("b")
+    assert "t-0: an open transaction holds back the records from offset 1" in site.dmq("consume t --exit")
+    transaction.abort_transaction(BROKER_SECONDS)
+
+
+def test_an_import_of_several_topics_is_neither_compacted_nor_kept_shorter(system):
+    east, west = Site(system), Site(system, {"log.retention.hours": 1})
+    east.create()
+    east.create("table", {"cleanup.policy": "compact"})
+    for topic in "t", "table":
+        east.write("a", topic, key="key")
+    for name, choice, kept in ("all", "t*", "-1"), ("one", "t", "1209600000"):
+        (system.folder / name).write_text(east.dmq(f"consume {choice} --exit --json"))
+        west.dmq(f"produce {name} --from-json --file {name}")
+        assert own_settings(west, name) == {"retention.ms": kept}

@@ -24,7 +24,7 @@ public final class BackupRun {
     private var isComplete = true
     /// If a coordinator is absent, the groups that were found. The others keep their earlier offsets.
     private var partialGroups: NameSet?
-    /// Whether the cluster has deleted or lost records in a way that an operator has to know of.
+    /// Whether the cluster has deleted, lost or hidden something that an operator has to know of.
     private var hasLosses = false
     private let start = SystemClock().wallClockMilliseconds()
     /// Topics as they were before this run replaced records that the cluster does not have any more.
@@ -131,7 +131,7 @@ public final class BackupRun {
             observer.warn("the cluster has none of the topics; the backup keeps its settings and permissions")
         } else {
             try await content.readClusterSettings(client)
-            content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: reportIncomplete)
+            content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: reportLoss)
         }
         if isComplete { content.completed = start }
         try folder.write(content)
@@ -225,7 +225,7 @@ public final class BackupRun {
         for name in hidden.sorted()
         where name != SchemaTopic.name && (choice.isEmpty || choice.includes(name)) {
             if content.topics.contains(where: { $0.name == name }) { continue }
-            reportIncomplete("\(name) is not copied: this user may not describe it")
+            reportLoss("\(name) is not copied: this user may not describe it")
         }
         if content.topics.isEmpty && !choice.isEmpty { return try await choice.find(client) }
         let admin = Admin(sharingTimeoutOf: client)
@@ -242,7 +242,7 @@ public final class BackupRun {
             for (name, result) in try await admin.describeTopics(absent) {
                 if case .failure(let error) = result, error.code == .topicAuthorizationFailed {
                     if name == SchemaTopic.name, !includesSchemas { continue }
-                    reportIncomplete("\(name) may not be described any more; the backup keeps its records")
+                    reportLoss("\(name) may not be described any more; the backup keeps its records")
                 } else {
                     results[name] = result
                 }
@@ -355,7 +355,7 @@ public final class BackupRun {
         } catch let error as ClientError where error.code == .topicAuthorizationFailed {
             let listed = try? await Admin(sharingTimeoutOf: client).describeTopics()[SchemaTopic.name]
             if listed != nil || hidden.contains(SchemaTopic.name) {
-                reportIncomplete(
+                reportLoss(
                     "schemas are not copied: that needs Read and DescribeConfigs on \(SchemaTopic.name); "
                         + "--skip-schemas leaves them out")
             }

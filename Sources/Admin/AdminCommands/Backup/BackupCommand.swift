@@ -82,7 +82,7 @@ enum BackupCommand {
             "The exit status is 1 also if records were deleted before the backup had them, if the cluster "
                 + "has lost records that the backup had, or if a part of the backup was missing or damaged. "
                 + "Such a partition is copied again.",
-            "A topic that this user may not describe or read makes the backup incomplete.",
+            "The exit status is 1 as long as this user may not describe or read a chosen topic.",
             "Passwords of users cannot be read from a cluster and are not in a backup.",
         ])
 }

@@ -41,6 +41,9 @@ final class ConsumeRun {
         _ starts: [TopicPartition: StartPosition], _ consumer: Consumer
     ) async throws -> Bool {
         var range = try await ReadingRange(starts, client, isolation: options.configuration.isolation)
+        if options.configuration.isolation == .readCommitted {
+            try await range.reportOpenTransactions(client)
+        }
         consumer.assign(range.starts)
         while !range.isDone && !printer.isDone {
             do {

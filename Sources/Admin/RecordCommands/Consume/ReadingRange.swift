@@ -1,4 +1,5 @@
 internal import ClusterTools
+internal import CommandSupport
 import DMQClient
 import RecordFormat
 
@@ -10,6 +11,8 @@ struct ReadingRange {
     private(set) var ends: [TopicPartition: Offset] = [:]
     /// The resolved start of each available partition, also of those without records.
     private(set) var positions: [TopicPartition: Offset] = [:]
+    /// The end of each available partition, also of those without records.
+    private var limits: [TopicPartition: Offset] = [:]
     private(set) var unavailable = Unavailable()
 
     /// - Parameter positions: where to begin in each partition.
@@ -44,11 +47,29 @@ struct ReadingRange {
                 start = found.rawValue < 0 ? end : found
             }
             self.positions[partition] = start
+            limits[partition] = end
             if start < end {
                 // Retention may move the log's start before the first fetch.
                 starts[partition] = start == begin && position != .offset(start) ? .earliest : .offset(start)
                 ends[partition] = end
             }
+        }
+    }
+
+    /// Warns of the partitions in which an open transaction ends a range of committed records early.
+    func reportOpenTransactions(_ client: Client) async throws {
+        if limits.isEmpty { return }
+        let written = try await client.availableOffsets(Array(limits.keys), .latest)
+            .compactMapValues { try? $0.get().offset }
+        let longer = limits.filter { written[$0.key] ?? .zero > $0.value }
+        if longer.isEmpty { return }
+        // Records that have only arrived meanwhile have moved the last stable offset too.
+        let stable = try await client.availableOffsets(Array(longer.keys), .latest, isolation: .readCommitted)
+        for partition in longer.keys.inOrder() {
+            guard let end = longer[partition], (try? stable[partition]?.get().offset) == end else { continue }
+            Terminal.complain(
+                "warning: \(partition): an open transaction holds back the records from offset \(end) on; "
+                    + "dmq transactions list shows it")
         }
     }
 

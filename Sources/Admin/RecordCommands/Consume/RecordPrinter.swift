@@ -74,7 +74,12 @@ final class RecordPrinter {
             let defaults = TopicSettingValues(broker: SettingValues(), own: [:], replicationFactor: 1)
             // Reading a topic needs no permission to describe its settings.
             let retention = try? await TopicRetention(of: partition.topic, client)
-            topicSettings[partition.topic] = retention?.settingsNeeded(under: defaults.text) ?? []
+            let needed = retention?.settingsNeeded(under: defaults.text) ?? []
+            // Several topics may be imported into one, which must not compact the records of the others.
+            let isAlone = options.topics.patterns.isEmpty && options.topics.names.count == 1
+            topicSettings[partition.topic] =
+                isAlone || needed.isEmpty
+                ? needed : TopicRetention.unlimited.settingsNeeded(under: defaults.text)
         }
         var position = Offset(.max)
         var failure: (any Error)?

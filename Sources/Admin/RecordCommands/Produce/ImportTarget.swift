@@ -14,16 +14,12 @@ struct PartitionNeeds {
     /// What the exported records need. A slip in a line that is written by hand must not make a huge topic.
     private(set) var exportedCount: Int32 = 0
     /// The retention and cleanup policy of the first exported topic that names any.
-    private(set) var settings: [(name: String, value: String)] = []
+    private(set) var settings: [String: String] = [:]
 
     var isExport: Bool { exportedCount > 0 }
 
     mutating func add(_ record: IncomingRecord, at place: InputPlace) {
-        if settings.isEmpty {
-            settings = TopicRetention.settingNames.compactMap { name in
-                record.topicSettings[name].map { (name, $0) }
-            }
-        }
+        if settings.isEmpty { settings = record.topicSettings }
         guard let partition = record.partition else { return }
         if partition > highest?.partition ?? -1 { highest = (partition, place) }
         if let count = record.partitionCount { declaredCount = max(declaredCount ?? 0, count) }
@@ -103,15 +99,16 @@ final class ImportTarget {
         else { return }
         let names = [BrokerSettings.autoCreateTopics.name, BrokerSettings.partitionCount.name]
         let broker = try? await admin.describeCluster().brokers.first?.id
-        let entries = (try? await admin.describeSettings(of: .broker(broker), names: names)) ?? []
+        let entries = (try? await admin.describeSettings(of: .broker(broker))) ?? []
         let values = names.map { name in entries.first { $0.name == name }?.value ?? "" }
         let count = max(needs.exportedCount, needs.declaredCount ?? Int32(values[1]) ?? 1)
         if values[0].lowercased() == "false" {
             throw CommandFailure(
                 "there is no topic \(topic); run dmq topic create \(topic) --partitions \(count)")
         }
+        let settings = Self.settings(for: needs, brokerSettings: entries)
         do throws(ClientError) {
-            let new = NewTopic(topic, partitions: keepsPartitions ? count : nil, settings: needs.settings)
+            let new = NewTopic(topic, partitions: keepsPartitions ? count : nil, settings: settings)
             _ = try await admin.createTopics([new])[topic]?.get()
             isNew = true
         } catch {
@@ -120,6 +117,20 @@ final class ImportTarget {
                 throw error
             }
         }
+    }
+
+    /// What a new topic needs to keep as much as the exported one. An export leaves out the shipped defaults.
+    private static func settings(for needs: PartitionNeeds, brokerSettings: [ConfigEntry])
+        -> [(name: String, value: String)]
+    {
+        func defaults(_ broker: SettingValues) -> (String) -> String? {
+            TopicSettingValues(broker: broker, own: [:], replicationFactor: 1).text
+        }
+        var (texts, shipped): ([String: String], [String: String]) = ([:], [:])
+        for entry in brokerSettings { texts[entry.name] = entry.value }
+        for name in TopicRetention.settingNames { shipped[name] = defaults(SettingValues())(name) }
+        return TopicRetention(shipped).overridden(by: needs.settings)
+            .settingsNeeded(under: defaults(SettingValues().replacing(.file, with: texts).values))
     }
 
     /// Waits for the topic, which a broker may create.

@@ -14,15 +14,15 @@ extension Fetcher {
         assigned[partition]?.lostPosition = offset
     }
 
-    /// Reports the offsets that a reset has passed over.
+    /// Reports a reset, and the offsets that it has passed over.
     private func reportGap(in partition: TopicPartition) {
         guard let position = assigned[partition]?.position,
-            let lost = assigned[partition]?.lostPosition.take(), lost < position
+            let lost = assigned[partition]?.lostPosition.take()
         else { return }
         core.configuration.log.log(
-            .warn, "the consumer's position is not in the log; records are skipped",
+            .warn, "the consumer's position is not in the log",
             [LogField("partition", partition), LogField("position", lost), LogField("next", position)])
-        configuration.recordsSkipped?(partition, lost..<position)
+        if lost < position { configuration.recordsSkipped?(partition, lost..<position) }
     }
 
     /// Looks up the offsets of start positions.
