@@ -43,6 +43,8 @@ public final class BucketRestore {
     private let clock = SystemClock()
     /// Of the tiered partitions. Group offsets in others would be in the way of those from a backup.
     private var ends: [TopicPartition: Offset] = [:]
+    /// Nil unless the cluster keeps other schemas than those of the archive.
+    private var foreignSchemas: ForeignSchemas?
 
     private static let folderSetting = TopicSettings.remoteRestoreFolder.name
     /// The manifests of all topics go through the metadata log.
@@ -93,6 +95,7 @@ public final class BucketRestore {
                 } else if let found = existing[topic.name] {
                     try await checkExisting(topic, id: found.id, own)
                 } else {
+                    try checkSchemas(of: topic, in: archive)
                     try await create(topic, target, defaults)
                 }
                 restored.append(topic)
@@ -123,6 +126,7 @@ public final class BucketRestore {
             if let reason = try await schemas.restore(to: target, client, warn: warn) {
                 warn(PresentSchemas.warning(reason))
                 if isChosen { isClean = false }
+                foreignSchemas = try await ForeignSchemas(schemas.log, includesMissing: true, client)
             } else {
                 topicCount += 1
             }
@@ -131,6 +135,15 @@ public final class BucketRestore {
             complain("the schemas are not restored: \(error)")
         }
         return true
+    }
+
+    /// - Throws: if the cluster's registry would decode the topic's records with other schemas.
+    private func checkSchemas(of topic: Archive.Topic, in chosen: Archive) throws {
+        guard topic.folder != nil, let foreignSchemas else { return }
+        let all = bucket.archives.first { $0.archive == chosen.archive }?.topics ?? chosen.topics
+        if let id = foreignSchemas.firstID(ofTopic: topic.name, among: all.map(\.name)) {
+            throw CommandFailure(ForeignSchemas.refusal(id))
+        }
     }
 
     private func choose(_ name: String?, own: Archive?, topics: [String]) throws -> Archive {
@@ -301,6 +314,13 @@ public final class BucketRestore {
         where settings[limit.name] == nil && defaults[limit] >= 0 && defaults[limit] < needed {
             settings[limit.name] = "-1"
             warn("\(topic.name) gets \(limit.name)=-1, because this cluster's default would delete records")
+        }
+        // An archive leaves out the limits that its cluster had at their shipped defaults.
+        for limit in [TopicSettings.retentionMilliseconds, TopicSettings.retentionBytes]
+        where topic.folder != nil && settings[limit.name] == nil && defaults[limit] >= 0
+            && (limit.defaultValue < 0 || defaults[limit] < limit.defaultValue)
+        {
+            settings[limit.name] = String(limit.defaultValue)
         }
         try await target.createTopic(
             topic.name, partitionCount: topic.partitionCount, replicationFactor: Int(topic.replicationFactor),
