@@ -70,6 +70,35 @@ def test_no_api_removes_the_records_of_a_protected_topic(system):
     site.dmq("topic delete t")
 
 
+def test_an_internal_topic_is_deleted_only_after_its_protection_is_lifted(system):
+    site = Site(system)
+    site.create()
+    site.commit(1)
+    refusal = Rest(site.address).call("DELETE", "metadata/topics/__consumer_offsets", status=400)
+    assert "the committed offsets of all consumer groups" in str(refusal)
+    (deletion,) = site.admin.delete_topics(["__consumer_offsets"]).values()
+    with pytest.raises(KafkaException, match="POLICY_VIOLATION"):
+        deletion.result()
+    assert site.committed() == 1
+    follow_advice(site, site.dmq("topic delete __consumer_offsets --force --dry-run", 1))
+    site.dmq("topic delete __consumer_offsets --force")
+
+
+def test_no_retention_empties_an_internal_topic(system):
+    site = Site(system, {"log.retention.check.interval.ms": 50})
+    site.create()
+    site.commit(1)
+    short = {"cleanup.policy": "delete", "retention.ms": "1"}
+    assert replace_settings(site, (TOPIC, "__consumer_offsets", short)) == [0]
+    site.create("witness", short)
+    for _ in range(2):
+        site.write("a", "witness")
+        eventually(lambda: not site.read("witness"))
+    site.broker.stop()
+    site.start()
+    assert site.committed() == 1
+
+
 def test_the_state_of_groups_and_queues_can_be_protected(system):
     site = Site(system)
     site.create()

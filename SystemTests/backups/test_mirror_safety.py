@@ -237,7 +237,7 @@ def test_a_reversal_goes_on_when_retention_deletes_what_it_is_about_to_compare(s
 
     def expire_first(request, ask):
         if (api_key(request), client_id(request)) == (FETCH, b"dmq"):
-            east.dmq("config set --topic t retention.ms=1")
+            east.dmq("config set --topic t retention.ms=1 --yes")
             eventually(lambda: not east.read())
             # Otherwise the last record of the test could expire before it is read.
             east.dmq("config set --topic t retention.ms=-1")

@@ -331,7 +331,7 @@ def test_a_backup_keeps_offsets_and_permissions_that_the_cluster_cannot_show(sys
     node.start({"authorizer.class.name": ""})
     node.dmq("backup", node.backup)
     node.dmq("topic", "delete", "events")
-    node.dmq("config", "set", "--broker", "all", "log.retention.ms=1")
+    node.dmq("config", "set", "--broker", "all", "log.retention.ms=1", "--yes")
     node.dmq("backup", node.backup)
     fields = ["commits", "acls", "brokerSettings"]
     assert [field for field in fields if before[field] and node.content()[field] == before[field]] == fields
@@ -355,7 +355,7 @@ def test_a_backup_keeps_its_records_when_a_topic_without_compaction_has_gaps(nod
     node.dmq("topic", "create", "events", "-c", "segment.ms=1", "-c", "min.cleanable.dirty.ratio=0")
     node.dmq("produce", "events", "--key", "k", text="a\n")
     node.dmq("backup", node.backup)
-    node.dmq("config", "set", "--topic", "events", "cleanup.policy=compact")
+    node.dmq("config", "set", "--topic", "events", "cleanup.policy=compact", "--yes")
 
     def has_gap():
         node.dmq("produce", "events", "--key", "k", text="b\n")

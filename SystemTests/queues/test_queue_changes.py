@@ -20,8 +20,7 @@ def plain_queue(system, settings=None, group=""):
     """A share group with Kafka's defaults."""
     site = Site(system, {"auto.create.topics.enable": "false", **(settings or {})})
     site.dmq("topic create jobs")
-    if group:
-        site.dmq(f"config set --group jobs {group}")
+    site.dmq(f"config set --group jobs share.auto.offset.reset=latest {group}")
     jobs = Jobs(site.address)
     jobs.begin()
     return site, jobs
@@ -86,6 +85,8 @@ def test_a_purge_works_under_a_worker_and_leaves_other_groups_alone(system):
 def test_a_queue_is_cut_back_with_its_log(system):
     cluster = Cluster(system, FIXED_LEADERS | ONE_COORDINATOR)
     cluster.dmq("topic", "create", "jobs", "-c", "min.insync.replicas=1")
+    for name in "done", "stuck":
+        cluster.dmq("config", "set", "--group", name, "share.auto.offset.reset=latest")
     cluster.catch_up()
     done, stuck = (Jobs(cluster.addresses[3], name) for name in ("done", "stuck"))
     done.rest.post("metadata/reassignments", {"topic": "jobs", "partition": 0, "replicas": [1, 2]})
@@ -215,6 +216,8 @@ def test_a_mistyped_dead_letter_topic_is_named(system):
 def test_empty_polls_do_not_fill_the_state_topic(system):
     cluster = Cluster(system, ONE_COORDINATOR)
     cluster.dmq("topic", "create", "jobs")
+    cluster.dmq("config", "set", "--group", "jobs", "share.auto.offset.reset=latest")
+    cluster.catch_up()
     jobs = Jobs(cluster.addresses[1])
     jobs.begin()
     for _ in range(200):
@@ -244,6 +247,7 @@ def test_deleted_groups_make_room_and_a_full_broker_answers_503(system):
     site, jobs = plain_queue(system, {"dmq.share.max.partitions": 1})
     jobs.send("held")
     jobs.take(1)
+    site.dmq("config set --group other share.auto.offset.reset=latest")
     jobs.rest.post("queues/other/topics/jobs/receive", status=503)
     site.dmq("group delete jobs")
     jobs.rest.post("queues/other/topics/jobs/receive")

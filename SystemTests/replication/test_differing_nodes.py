@@ -284,6 +284,26 @@ def test_defaults_delete_only_when_all_brokers_have_them(system):
     assert not cluster.finding("default-differs")
 
 
+@pytest.mark.parametrize(("settings", "days"), [({}, 13), ({"log.retention.hours": 24 * 30}, 29)])
+def test_a_position_lasts_as_long_as_the_default_retention(system, settings, days):
+    node = Nodes(system, 1, {"dmq.clock.wait.ms": 0, **settings})
+    node.position(commits=7)
+    node.set_clocks(days * 86_400, 1)
+    pass_some_checks()
+    assert (node.served(), node.position()) == (ALL, 7)
+    node.set_clocks((days + 2) * 86_400, 1)
+    eventually(lambda: node.position() < 0)
+
+
+def test_a_deleted_value_leaves_a_quiet_compacted_topic(system):
+    node = Nodes(system, 1, {"dmq.clock.wait.ms": 0, "log.flush.offset.checkpoint.interval.ms": 100})
+    node.dmq("topic", "create", "prices", "-c", "cleanup.policy=compact")
+    for key, value in ("book", "record 12"), ("lamp", "record 30"), ("lamp", None):
+        assert node.send("prices", value, key) is None
+    node.set_clocks(8 * 86_400, 1)
+    eventually(lambda: node.served("prices") == 1)
+
+
 def test_an_overdue_scrub_is_made_up_for(system):
     node = Nodes(system, 1)
     node.set_clocks(YEAR, 1)

@@ -25,12 +25,12 @@ struct PostedRecords {
     private static let growthByteLimit = 64 << 20
 
     init(_ call: Call) throws(RequestRefusal) {
-        try self.init(
-            Self.read(call), topic: call.text("topic"), keepsIDs: call.text(Self.keepIDs.name) == "true", call
-        )
-        let warnings = WriteWarnings(topic: call.text("topic"), call: call)
+        let (incoming, topic) = (try Self.read(call), call.text("topic"))
+        try self.init(incoming, topic: topic, keepsIDs: call.text(Self.keepIDs.name) == "true", call)
+        let warnings = WriteWarnings(topic: topic, call: call)
         try warnings.checkDeliveryTimes(of: records)
-        let texts = warnings.texts(about: records)
+        let texts = try warnings.texts(
+            about: records, exported: incoming.indices.filter { incoming[$0].isExported })
         if !texts.isEmpty { warning = ([warning].compactMap(\.self) + texts).joined(separator: " ") }
     }
 

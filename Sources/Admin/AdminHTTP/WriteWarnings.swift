@@ -22,8 +22,14 @@ struct WriteWarnings {
     private static let (topicLimit, nameByteLimit) = (10_000, 249)
 
     /// Whole sentences.
-    func texts(about records: [Record]) -> [String] {
-        [ofRetention(records), ofSchemas(records)].compactMap(\.self)
+    /// - Parameter exported: the indexes of the records that were read from a topic.
+    /// - Throws: if retention is known to delete one of those, because a copy must not lose records.
+    func texts(about records: [Record], exported: [Int]) throws(RequestRefusal) -> [String] {
+        let expiry = ofRetention(records, among: Array(records.indices))
+        if expiry?.isKnown == true, let lost = ofRetention(records, among: exported) {
+            throw .badRequest(lost.text, hint: "Without its timestamp, a record gets the current time.")
+        }
+        return [expiry?.text, ofSchemas(records)].compactMap(\.self)
     }
 
     /// - Throws: if retention would delete a job before its time of delivery.
@@ -45,13 +51,16 @@ struct WriteWarnings {
         return { name in entries?.first { $0.name == name }?.value }
     }
 
-    private func ofRetention(_ records: [Record]) -> String? {
+    private func ofRetention(_ records: [Record], among indexes: [Int]) -> (text: String, isKnown: Bool)? {
         let now = call.timestamp
-        let old = records.indices.filter { RetentionCheck.isOld(records[$0].timestamp, now: now) }
+        let old = indexes.filter { RetentionCheck.isOld(records[$0].timestamp, now: now) }
         guard let index = old.min(by: { records[$0].timestamp < records[$1].timestamp }) else { return nil }
         let check = RetentionCheck(topic: topic, setting: topicSettings())
         return check.warning(about: records[index].timestamp, now: now).map {
-            "Record \(index): \($0); raise retention.ms, or set cleanup.policy=compact for a table."
+            (
+                "Record \(index): \($0); raise retention.ms, or set cleanup.policy=compact for a table.",
+                check.isKnown
+            )
         }
     }
 

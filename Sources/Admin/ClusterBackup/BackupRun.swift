@@ -26,7 +26,7 @@ public final class BackupRun {
     private var partialGroups: NameSet?
     /// Whether the cluster has deleted, lost or hidden something that an operator has to know of.
     private var hasLosses = false
-    private let start = SystemClock().wallClockMilliseconds()
+    private let start = CommandHost.current.clock.wallClockMilliseconds()
     /// Topics as they were before this run replaced records that the cluster does not have any more.
     private var earlier: BackupContent
     /// The `delete.retention.ms` of each topic that is copied.

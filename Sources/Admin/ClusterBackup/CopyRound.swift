@@ -30,7 +30,7 @@ struct CopyRound {
         for copy in copies where copy.outcome == nil { open[copy.partition] = copy }
         consumer.assign(open.mapValues { .offset($0.position) })
         var unavailable = Unavailable()
-        let clock = SystemClock()
+        let clock = CommandHost.current.clock
         var lastCheckpoint = (time: clock.monotonicNanoseconds(), byteCount: progress.byteCount)
         while !open.isEmpty && !isStopRequested() {
             if let records = try await fetch(consumer, open, &unavailable), let copy = open[records.partition]

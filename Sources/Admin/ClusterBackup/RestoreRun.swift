@@ -399,7 +399,7 @@ public final class RestoreRun {
         var open = restores
         let producer = try Producer(client, Self.producerConfiguration)
         let failure = Locked<String?>(nil)
-        let clock = SystemClock()
+        let clock = CommandHost.current.clock
         var window = RestoreWindow(now: clock.monotonicNanoseconds())
         while !open.isEmpty {
             var left: [PartitionRestore] = []

@@ -59,6 +59,7 @@ final class NodeAssembly: @unchecked Sendable {
             TelemetryService.self,
             ConsumerLagReader.self,
             RefusalWatch.self,
+            RevokedLogins.self,
             NodeWatches.self,
             HistoryService.self,
             AuditTopic.self,

@@ -21,6 +21,7 @@ public enum SettingsPage {
         Difference(name: "log.dir", kafka: "/tmp/kafka-logs", reason: "/tmp is emptied by many systems"),
         Difference(name: "retention.ms", kafka: "604800000", reason: "two weeks survive a holiday"),
         Difference(name: "log.retention.hours", kafka: "168", reason: "two weeks survive a holiday"),
+        Difference(name: "offsets.retention.minutes", kafka: "10080", reason: "as long as the records"),
         Difference(
             name: "group.share.max.record.lock.duration.ms", kafka: "60000",
             reason: "librdkafka cannot renew a lock, so it must cover the longest job"),

@@ -36,7 +36,7 @@ enum AclCommand {
         case .list:
             let query = try filter(command)
             run = { admin, output in
-                try write(try await admin.describeAccess(query), command, output)
+                try write(try await inAllSpellings(query, command, admin.describeAccess), command, output)
                 return 0
             }
         }
@@ -128,6 +128,20 @@ enum AclCommand {
         return query
     }
 
+    /// Sends a query for each spelling that the command's user may have in stored entries.
+    private static func inAllSpellings(
+        _ query: AccessControlQuery, _ command: ParsedCommand,
+        _ send: (AccessControlQuery) async throws -> [AccessControlEntry]
+    ) async throws -> [AccessControlEntry] {
+        guard let user = command.arguments.first else { return try await send(query) }
+        var (query, entries): (AccessControlQuery, [AccessControlEntry]) = (query, [])
+        for principal in Principal.spellings(of: user) {
+            query.principal = principal
+            entries += try await send(query)
+        }
+        return entries
+    }
+
     // MARK: Changes
 
     private static func add(
@@ -152,7 +166,9 @@ enum AclCommand {
         _ query: AccessControlQuery, _ command: ParsedCommand, _ admin: Admin, _ output: Output
     ) async throws -> Int32 {
         let isDryRun = command.flag("dry-run")
-        let entries = isDryRun ? try await admin.describeAccess(query) : try await admin.deleteAccess(query)
+        let entries = try await inAllSpellings(query, command) {
+            isDryRun ? try await admin.describeAccess($0) : try await admin.deleteAccess($0)
+        }
         if entries.isEmpty { throw CommandFailure("there is no such entry; dmq acl list shows the entries") }
         try write(entries, as: isDryRun ? "can be removed" : "removed", command, output)
         return 0

@@ -22,6 +22,10 @@ enum BackupCommand {
         if path == BackupVerifyCommand.description.name {
             Terminal.complain("note: this writes to the folder verify; 'dmq backup verify FOLDER' checks one")
         }
+        if let age = command.textIfGiven("prune") {
+            let effect = "this removes from the backup what the cluster deleted at least \(age) ago"
+            try Confirmation.require(.named, command, effect: [effect])
+        }
         return try await ClientOptions.withOutput(command) { client, output in
             let line = ProgressLine()
             defer { line.erase() }
@@ -65,7 +69,7 @@ enum BackupCommand {
         name: "backup",
         summary: "Copies topics, settings and group offsets of a running cluster into a folder or bucket.",
         options: ClientOptions.all + StoreArguments.all + [
-            topicOption, schemasOption, pruneOption, repairOption,
+            topicOption, schemasOption, pruneOption, repairOption, Confirmation.option,
         ],
         arguments: CommandArguments(
             "FOLDER", count: 1...1, "the backup, also a bucket's URL; a later run adds new records"),

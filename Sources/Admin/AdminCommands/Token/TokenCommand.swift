@@ -77,8 +77,8 @@ enum TokenCommand {
 
     private static func create(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
         let token = try await admin.createDelegationToken(
-            owner: command.textIfGiven("owner").map { Principal(name: $0) },
-            renewers: command.texts("renewer").map { Principal(name: $0) },
+            owner: command.textIfGiven("owner").map { Principal(user: $0) },
+            renewers: command.texts("renewer").map { Principal(user: $0) },
             milliseconds: milliseconds(command, "lifetime"))
         let secret = Base64.text(token.code)
         if command.flag("json") {
@@ -117,7 +117,7 @@ enum TokenCommand {
     }
 
     private static func list(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
-        let owners = command.arguments.first.map { [Principal(name: $0)] }
+        let owners = command.arguments.first.map { [Principal(user: $0)] }
         try output.list(
             try await admin.delegationTokens(of: owners), asJSON: command.flag("json"),
             [

@@ -66,10 +66,11 @@ enum UserCommand {
                     CommandExample("dmq user add alice --password-file alice.txt", "reads it from a file"),
                 ]),
             CommandDescription(
-                name: "set-password", summary: "Changes the password of a user.",
+                name: "set-password", summary: "Changes the password of a user, and ends its connections.",
                 options: [PasswordInput.option, iterations], arguments: name),
             CommandDescription(
-                name: "remove", summary: "Removes a user. Connections that it has open go on.",
+                name: "remove",
+                summary: "Removes a user and its delegation tokens, and ends its connections.",
                 options: [DryRun.option, Confirmation.option], arguments: name),
         ])
 

@@ -121,7 +121,7 @@ public struct FileWriter {
     static func entityLines(_ entity: QuotaEntity) -> [String] {
         let pairs: [String] = QuotaText.kinds.compactMap { kind, option, _ in
             switch entity.parts[kind] {
-            case .named(let name): "\(option): \(YAMLText.name(name))"
+            case .named(let name): "\(option): \(YAMLText.name(QuotaText.word(for: name, of: kind)))"
             case .defaults: "\(option)-defaults: true"
             case nil: nil
             }

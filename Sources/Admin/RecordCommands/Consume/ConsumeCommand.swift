@@ -88,8 +88,8 @@ package enum ConsumeCommand {
                 + "shown as a number. Pipes and files get the bytes.",
             "With --group, --from is for partitions without a committed offset. If records after that offset "
                 + "were deleted, the command names them and continues at the earliest record.",
-            "With --share, a new group begins at the end unless its share.auto.offset.reset says "
-                + "otherwise, and --exit waits until all records are finished or delayed.",
+            "With --share, the queue must exist or have its own share.auto.offset.reset, "
+                + "and --exit waits until all records are finished or delayed.",
         ])
 }
 

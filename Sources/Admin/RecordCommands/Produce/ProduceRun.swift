@@ -22,6 +22,7 @@ final class ProduceRun {
     private let survey: ImportSurvey
     private let target: ImportTarget
     private let warnings: ProduceWarnings
+    private let delayedJobs: DelayedJobs
     /// Whether the survey has seen all inputs. Those that can be read only once it sees piece by piece.
     private var isSurveyed = false
 
@@ -32,6 +33,7 @@ final class ProduceRun {
         survey = ImportSurvey(lineImport)
         target = ImportTarget(options, client, producer)
         warnings = ProduceWarnings(topic: options.topic, client)
+        delayedJobs = DelayedJobs(topic: options.topic, client)
         report = DeliveryReport(options)
         progress = ProduceProgress(isWanted: options.showsProgress && !options.prints)
         splitter = RecordSplitter(
@@ -161,6 +163,7 @@ final class ProduceRun {
         try await lineImport.complete(&incoming, at: place)
         var record = incoming.content
         record.headers += options.headers
+        try await delayedJobs.check(record.headers, timestamp: options.timestamp ?? incoming.timestamp)
         await warnings.checkSchemas(of: record, at: place)
         try await checkRetention(of: options.timestamp ?? incoming.timestamp, at: place)
         let (place, imported, report) = (place, imported, options.prints ? report : nil)
@@ -235,6 +238,9 @@ final class ProduceRun {
             let record = Record(
                 offset: .zero, timestamp: .none, key: key, value: value, headers: options.headers)
             await warnings.checkSchemas(of: record, at: nil)
+        }
+        if !options.headers.isEmpty {
+            try await delayedJobs.check(options.headers, timestamp: options.timestamp)
         }
         progress.count(bytes.count)
         let report = self.report

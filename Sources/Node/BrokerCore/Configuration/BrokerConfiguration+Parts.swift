@@ -14,7 +14,7 @@ extension BrokerConfiguration {
     package var accessPolicy: AccessPolicy? {
         guard settings[BrokerSettings.authorizer] == .standard else { return nil }
         return AccessPolicy(
-            superUsers: Set(settings.superUserNames.compactMap { Principal($0) }),
+            superUsers: superUsers,
             allowsEveryoneWithoutEntries: settings[BrokerSettings.allowsEveryoneWithoutEntries].isSet)
     }
 

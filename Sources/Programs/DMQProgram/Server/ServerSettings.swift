@@ -26,6 +26,7 @@ struct ServerSettings {
     /// All other options, as settings. The last of several for one key counts.
     let commandLine: [(key: String, value: String)]
     private let setOptions: SettingPairs
+    private let listenOptions: [String]
     /// The time-outs of the topology that no other source sets.
     private var topologyDefaults: [(key: String, value: String)] = []
     /// Remarks about the topology, for the log.
@@ -55,8 +56,8 @@ struct ServerSettings {
         CommandOption(
             "listen", .text, placeholder: "[HOST:]PORT", repeats: true,
             summary:
-                "address for clients (listeners); a port without a host, as in --listen 9092, listens on all "
-                + "addresses of the machine; --listen 127.0.0.1:9092 on this one only [9092]"),
+                "address for clients (listeners); --listen 9092 serves only this machine, and --listen :9092 "
+                + "all its addresses [9092]"),
         CommandOption(
             "default-data-dir", .text, placeholder: "PATH",
             summary: "directory for the data if no file, option or variable names one"),
@@ -93,7 +94,8 @@ struct ServerSettings {
         if let path = command.textIfGiven("data-dir") {
             pairs.append((BrokerSettings.logDirectories.name, path))
         }
-        pairs += try Self.listeners(command.texts("listen"))
+        listenOptions = command.texts("listen")
+        pairs += try Self.listeners(listenOptions)
         var defaults: [(key: String, value: String)] = []
         if let path = command.textIfGiven("topology") {
             let name = BrokerSettings.nodeID.name
@@ -195,7 +197,8 @@ struct ServerSettings {
         var configuration: BrokerConfiguration
         do throws(SettingErrors) {
             configuration = try BrokerConfiguration(
-                settings, directoryPaths: directories.paths, coreCount: Machine.coreCount,
+                DefaultHost.resolved(in: settings, listenOptions: listenOptions),
+                directoryPaths: directories.paths, coreCount: Machine.coreCount,
                 memoryByteCount: Machine.memoryByteCount)
         } catch {
             // A JAAS file or a certificate that is not read is the likely cause.
@@ -285,7 +288,7 @@ struct ServerSettings {
     private static func listeners(_ texts: [String]) throws -> [(key: String, value: String)] {
         if texts.isEmpty { return [] }
         let listeners = try texts.enumerated().map { number, text in
-            guard let address = HostAndPort(text) ?? HostAndPort(":\(text)") else {
+            guard let address = HostAndPort(text) ?? HostAndPort("\(DefaultHost.local):\(text)") else {
                 throw CommandLineError.badValue(
                     option: "--listen", value: text, reason: "write HOST:PORT, as in 127.0.0.1:9092, or PORT")
             }

@@ -16,7 +16,7 @@ enum SettingsCheck {
         if errors.isEmpty {
             do throws(SettingErrors) {
                 let configuration = try settings.plan(review.values)
-                notes = settings.directoryWarnings(configuration) + configuration.security.notes
+                notes = settings.directoryWarnings(configuration)
                 notes += [configuration.metadataLogExposure].compactMap { $0 }
                 mistakes += configuration.security.mistakes
                 if settings.hasPortWithoutHost || !review.values.isSet(BrokerSettings.listeners) {
