@@ -50,6 +50,21 @@ struct CompactionLagTests {
         #expect(try values(of: workload.log).isEmpty)
     }
 
+    @Test("during the pause after a compaction, a segment with old timestamps does not make the log due")
+    func pause() throws {
+        var configuration = workload.log.configuration
+        configuration.overduePauseMilliseconds = 30_000
+        workload.log.configuration = configuration
+        try put([7], timestamp: 1000)
+        try run(seconds: 4)
+        try put([8], timestamp: 1000)
+        try workload.log.rollUnlessBusy()
+        try run(seconds: 10)
+        #expect(workload.log.compaction.firstDirtyOffset == Offset(1))
+        try run(seconds: 25)
+        #expect(workload.log.compaction.firstDirtyOffset == Offset(2))
+    }
+
     @Test("records with old timestamps do not make the log roll again and again")
     func oldTimestamps() throws {
         var activeSegments: Set<Offset> = []

@@ -49,10 +49,10 @@ extension TopicSettingValues {
     }
 
     /// Without a limit of its own a log is compacted after `segment.ms`, so that deleted values also leave a
-    /// quiet or large log. A compaction rewrites the whole log, so short segments force at most one a day.
-    private var maximumCompactionLagMilliseconds: Int64 {
-        let own: Int64 = self[TopicSettings.maximumCompactionLagMilliseconds]
-        return own < .max ? own : max(self[TopicSettings.segmentMilliseconds], 86_400_000)
+    /// quiet or large log. A compaction rewrites the whole log, so this forces at most one a day.
+    private var compactionLagMilliseconds: (maximum: Int64, pause: Int64) {
+        let (own, day): (Int64, Int64) = (self[TopicSettings.maximumCompactionLagMilliseconds], 86_400_000)
+        return own < .max ? (own, 0) : (max(self[TopicSettings.segmentMilliseconds], day), day)
     }
 
     /// As the topic's logs take them.
@@ -80,7 +80,7 @@ extension TopicSettingValues {
         }
         result.minimumCleanableDirtyRatio = self[TopicSettings.minimumCleanableDirtyRatio]
         result.minimumCompactionLagMilliseconds = self[TopicSettings.minimumCompactionLagMilliseconds]
-        result.maximumCompactionLagMilliseconds = maximumCompactionLagMilliseconds
+        (result.maximumCompactionLagMilliseconds, result.overduePauseMilliseconds) = compactionLagMilliseconds
         result.deleteRetentionMilliseconds = self[TopicSettings.deleteRetentionMilliseconds]
         result.producerIDExpirationMilliseconds = Int64(
             broker[BrokerSettings.producerIDExpirationMilliseconds])

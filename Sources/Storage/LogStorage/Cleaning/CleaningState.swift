@@ -22,6 +22,8 @@ struct CleaningState {
     private(set) var uncleanableReason: String?
     /// When the log last rolled for `max.compaction.lag.ms`, on the monotonic clock.
     var overdueRollMilliseconds: UInt64?
+    /// When a round last compacted all that it could, on the monotonic clock.
+    var completionMilliseconds: UInt64?
 
     /// Set while the log is copied to another log directory. It is not compacted meanwhile.
     var copyInProgress: CopyInProgress?

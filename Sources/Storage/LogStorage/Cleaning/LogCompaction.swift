@@ -46,7 +46,7 @@ public struct LogCompaction {
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = log.configuration.minimumCompactionLagMilliseconds > 0
-        let asksOldest = log.configuration.maximumCompactionLagMilliseconds < Int64.max
+        let asksOldest = log.configuration.maximumCompactionLagMilliseconds < Int64.max && !isInOverduePause
         var known: [Cleanability.Segment] = []
         known.reserveCapacity(log.segments.count)
         for index in 0..<log.segments.count - 1 {
@@ -71,6 +71,13 @@ public struct LogCompaction {
             known, firstDirtyOffset: firstDirty, bound: min(log.lastStableOffset, recoveryPoint),
             now: log.lane.expiryTime,
             configuration: log.configuration)
+    }
+
+    /// See `LogConfiguration.overduePauseMilliseconds`.
+    private var isInOverduePause: Bool {
+        guard let completion = log.cleaning.completionMilliseconds else { return false }
+        let elapsed: UInt64 = log.lane.monotonicMilliseconds.subtractingSaturated(completion)
+        return elapsed < log.configuration.overduePauseMilliseconds
     }
 
     /// Rolls the active segment if it has a record older than `max.compaction.lag.ms`, because only sealed
@@ -250,6 +257,9 @@ public struct LogCompaction {
     func finish(_ plan: CleanerPlan, _ summary: CleaningSummary) {
         guard log.cleaning.endRound(of: plan) else { return }
         log.cleaning.noteCleaned(upTo: summary.endOffset)
+        if summary.endOffset >= plan.cleanability.endOffset {
+            log.cleaning.completionMilliseconds = log.lane.monotonicMilliseconds
+        }
         log.logger.log(
             .info, "log compacted",
             [

@@ -5,13 +5,18 @@ extension SettingValues {
     public var offsetsRetentionMilliseconds: Int64 {
         let setting = BrokerSettings.offsetsRetentionMinutes
         let own = Int64(self[setting]) * 60_000
-        return isSet(setting) ? own : max(own, defaultRetentionMilliseconds)
+        return isChosen(setting) ? own : max(own, defaultRetentionMilliseconds)
     }
 
     /// How long set-aside records are kept. They may have been acknowledged.
     public var setAsideMilliseconds: Int64 {
         let setting = BrokerSettings.setAsideMilliseconds
-        return isSet(setting) ? self[setting] : max(self[setting], defaultRetentionMilliseconds)
+        return isChosen(setting) ? self[setting] : max(self[setting], defaultRetentionMilliseconds)
+    }
+
+    /// False also if another broker's default has replaced a lower value: that broker follows the retention.
+    private func isChosen<Value>(_ setting: BrokerSetting<Value>) -> Bool {
+        isSet(setting) && valuesOfPeers[setting.name] != setting.descriptor.defaultText
     }
 
     /// The broker's default of `retention.ms`; the largest number for no limit.
