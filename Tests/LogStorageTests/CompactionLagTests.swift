@@ -54,7 +54,7 @@ struct CompactionLagTests {
     func pause() throws {
         var configuration = workload.log.configuration
         configuration.overduePauseMilliseconds = 30_000
-        workload.log.configuration = configuration
+        workload.log.updateConfiguration(configuration)
         try put([7], timestamp: 1000)
         try run(seconds: 4)
         try put([8], timestamp: 1000)
