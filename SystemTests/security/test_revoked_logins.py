@@ -1,4 +1,4 @@
-"""Connections end when the password or delegation token with which they logged in is changed or removed."""
+"""Connections end when the user or delegation token with which they logged in is removed."""
 
 import base64
 import hashlib
@@ -54,7 +54,7 @@ def test_connections_end_with_their_credentials_and_others_stay(system):
 
     with ExitStack() as stack:
         peers, tokens = {}, {}
-        for user in ("removed", "changed", "kept"):
+        for user in ("removed", "replaced", "changed", "kept"):
             run(f"user add {user} --mechanism SCRAM-SHA-256", b"secret")
             peers[user] = stack.enter_context(connect(secured))
             log_in(peers[user], user, "secret")
@@ -63,10 +63,14 @@ def test_connections_end_with_their_credentials_and_others_stay(system):
             peers[name] = stack.enter_context(connect(secured))
             log_in(peers[name], tokens[name]["id"], tokens[name]["secret"], ",tokenauth=true")
 
-        run("user remove removed")
         run("user set-password changed", b"other")
         run_as("kept", f"token expire {tokens['expired']['id']}")
+        run("user remove removed")
+        run("user remove replaced")
+        run("user add replaced --mechanism SCRAM-SHA-256", b"other")
         assert tokens["orphaned"]["id"] not in run_as("kept", "token list")
-        ended = ["removed", "changed", "orphaned", "expired"]
+        peers["new"] = stack.enter_context(connect(secured))
+        log_in(peers["new"], "replaced", "other")
+        ended = ["removed", "replaced", "orphaned", "expired"]
         wait_for("the end of the connections", lambda: not any(is_served(peers[name]) for name in ended))
-        assert is_served(peers["kept"]) and is_served(peers["valid"])
+        assert all(is_served(peers[name]) for name in ("kept", "changed", "valid", "new"))

@@ -37,6 +37,9 @@ extension MetadataDelta {
         remoteLogs = logs.filter { before.remoteLogs.logs[$0] != after.remoteLogs.logs[$0] }
         changesProducerIDs = before.nextProducerID != after.nextProducerID
         changesCredentials = before.credentials != after.credentials
+        if changesCredentials {
+            removedUsers = NameSet(before.credentials.userNames.filter { !after.credentials.hasUser($0) })
+        }
         changesAccessControl = before.accessControl != after.accessControl
         changesMirrors = before.mirrors != after.mirrors
         for (id, state) in after.mirrors.topics where before.mirrors.topics[id] != state {

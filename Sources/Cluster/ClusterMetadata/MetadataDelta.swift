@@ -33,6 +33,8 @@ public struct MetadataDelta: Equatable, Sendable {
     public internal(set) var remoteLogs: Set<RemoteLogID> = []
     public internal(set) var changesProducerIDs = false
     public internal(set) var changesCredentials = false
+    /// The users that have lost their last SCRAM credential. They may have a new one by now.
+    package internal(set) var removedUsers: NameSet = []
     public internal(set) var changesAccessControl = false
     /// A topic whose stage has changed is in `configurations` too.
     public internal(set) var changesMirrors = false

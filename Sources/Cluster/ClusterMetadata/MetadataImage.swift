@@ -136,6 +136,9 @@ public struct MetadataImage: Equatable, Sendable {
         case .delegationToken, .removeDelegationToken, .userScramCredential, .removeUserScramCredential:
             applyToCredentials(record)
             delta.changesCredentials = true
+            if case .removeUserScramCredential(let removal) = record, !credentials.hasUser(removal.name) {
+                delta.removedUsers.insert(removal.name)
+            }
         case .registerController(let record): controllers[record.controllerID] = record
         case .unregisterController(let record): controllers[record.controllerID] = nil
         case .noOperation, .zooKeeperMigration, .beginTransaction, .endTransaction, .abortTransaction: break

@@ -49,7 +49,7 @@ function setPassword({ name, credentials }) {
     const iterations = Math.max(...credentials.map((one) => one.iterations));
     return changeForm(`Set the password of ${name}`, field('New password', password), () => ({
         action: 'Set password', done: 'The password is changed.',
-        preview: () => [h('p', 'Clients of ', data(name, 'strong'), ' are disconnected, and need the new password.'),
+        preview: () => [h('p', 'Clients of ', data(name, 'strong'), ' need the new password at their next login.'),
             ownAccountWarning(name)],
         run: () => post(path, { name, password: password.value, iterations }),
     }));

@@ -51,7 +51,7 @@ public struct ScramServer: SaslServer {
 
     /// The part of the cluster's metadata on which a login rests.
     package enum Basis: Sendable {
-        case password(user: String, ScramMechanism, storedKey: [UInt8])
+        case user(String)
         case delegationToken(id: String)
     }
 
@@ -122,9 +122,9 @@ public struct ScramServer: SaslServer {
         }
         let found = lookUp(message.user)
         var isKnown = false
-        if case .found(let credential) = found {
+        if case .found = found {
             isKnown = true
-            basis = .password(user: message.user, mechanism, storedKey: credential.storedKey)
+            basis = .user(message.user)
         }
         return exchange(message, found.credential, isKnown: isKnown, nil)
     }

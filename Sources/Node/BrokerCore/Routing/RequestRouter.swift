@@ -1,5 +1,4 @@
 internal import Base
-internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RaftController
 internal import Security
@@ -164,7 +163,7 @@ package final class RequestRouter: FrameHandler, @unchecked Sendable {
         }
         // A new token would outlast the grace period of a revoked login.
         if api.key == .createDelegationToken,
-            RevokedLogins.isRevoked(state, in: core.metadata.credentials, core)
+            broker.serviceIfRunning(RevokedLogins.self)?.isRevoked(state) == true
         {
             return refuse(ticket, parsed.header, RevokedLogins.reason)
         }

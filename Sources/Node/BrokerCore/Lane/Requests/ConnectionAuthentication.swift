@@ -48,7 +48,7 @@ final class ConnectionAuthentication {
     private(set) var formerPrincipal: Principal?
     /// Whether the last login was with a delegation token.
     private(set) var usesDelegationToken = false
-    /// The stored password or token of the last login, or of the one under way; see `RevokedLogins`.
+    /// The stored user or token of the last login, or of the one under way; see `RevokedLogins`.
     private(set) var basis: ScramServer.Basis?
     /// When the session has to be renewed, in nanoseconds of the monotonic clock.
     private var sessionEnd = UInt64.max

@@ -2,18 +2,21 @@ internal import Base
 package import ClusterMetadata
 internal import KafkaProtocol
 internal import Security
+internal import SystemIO
 internal import Transport
 
-/// Closes the connections of a lane whose SCRAM password was changed or removed, or whose delegation token
-/// was removed. HTTP checks its logins itself.
+/// Closes the connections of a lane whose SCRAM user or delegation token was removed, also if the user has
+/// been added again. A changed password closes none. HTTP checks its logins itself.
 package final class RevokedLogins: LaneService {
     private let core: LaneCore
     private var isScheduled = false
+    /// When users were removed whose connections may still be open, on the clock of `Caller.connectionTime`.
+    private var removalTimes: NameDictionary<UInt64> = [:]
 
-    /// Lets a command that changes its own password finish, and bounds how often connections are examined.
+    /// Lets a command that removes its own user finish, and bounds how often connections are examined.
     private static let graceMilliseconds: Int64 = 3_000
 
-    static let reason = "its password or token was changed or removed"
+    static let reason = "its user or delegation token was removed"
 
     package init?(_ broker: BrokerLane) {
         if broker.core.configuration.security.listeners.isEmpty { return nil }
@@ -21,40 +24,45 @@ package final class RevokedLogins: LaneService {
     }
 
     package func metadataChanged(_ delta: MetadataDelta) {
-        if delta.changesCredentials, !isScheduled { schedule() }
+        guard delta.changesCredentials else { return }
+        let now = core.lane.timeSource.monotonicNanoseconds()
+        for user in delta.removedUsers { removalTimes[user] = now }
+        if !isScheduled { schedule() }
     }
 
     private func schedule() {
         isScheduled = true
-        let earlier = core.metadata.credentials
+        let due = removalTimes
         core.lane.schedule(afterMilliseconds: Self.graceMilliseconds) { [weak self] in
-            self?.closeConnections(revokedIn: earlier)
+            self?.closeConnections(removedAt: due)
         }
     }
 
-    /// Logins that were revoked after `earlier` get a grace period of their own.
-    private func closeConnections(revokedIn earlier: CredentialsImage) {
-        let current = core.metadata.credentials
+    /// Users that were removed after those in `due` get a grace period of their own.
+    private func closeConnections(removedAt due: NameDictionary<UInt64>) {
         core.lane.closeConnections(because: Self.reason) { connection in
             guard !connection.isWithinProcess, let state = connection.context as? ConnectionState else {
                 return false
             }
-            return Self.isRevoked(state, in: earlier, core) && Self.isRevoked(state, in: current, core)
+            return isRevoked(state, removedAt: due)
         }
+        for (user, time) in due where removalTimes[user] == time { removalTimes[user] = nil }
         isScheduled = false
-        if current != earlier { schedule() }
+        if !removalTimes.isEmpty { schedule() }
     }
 
-    /// Whether `image` lacks the password or token with which a connection has logged in.
-    static func isRevoked(_ state: ConnectionState, in image: CredentialsImage, _ core: LaneCore) -> Bool {
+    /// Whether a connection is in its grace period.
+    func isRevoked(_ state: ConnectionState) -> Bool { isRevoked(state, removedAt: removalTimes) }
+
+    private func isRevoked(_ state: ConnectionState, removedAt times: NameDictionary<UInt64>) -> Bool {
         switch state.authentication?.basis {
         case nil: return false
-        case .delegationToken(let id): return image.delegationToken(id) == nil
-        case .password(let user, let mechanism, let storedKey):
+        case .delegationToken(let id): return core.metadata.credentials.delegationToken(id) == nil
+        case .user(let user):
             // Without the nodes' connections there would be no quorum to undo a mistaken change.
             let security = core.configuration.security
             if user == security.controllers?.user || user == security.brokers?.user { return false }
-            return image.scramCredential(of: user, mechanism.rawValue)?.storedKey != storedKey
+            return times[user].map { state.caller.connectionTime <= $0 } ?? false
         }
     }
 }
