@@ -164,6 +164,9 @@ def test_the_layouts_of_repositories_are_read_or_refused(system):
     template = {"apiVersion": "v1", "kind": "Template", "objects": [resource("KafkaTopic", "mails")]}
     (folder / "base/topics/all.json").write_text(json.dumps(template))
     assert "create topic mails" in dmq(system, f"apply {folder} -b {address}")
+    (folder / "test").mkdir()
+    (folder / "test/kustomization.yml").write_text("resources: [../base]")
+    assert "kustomize build" in dmq(system, f"apply {folder} -b {address}", status=2)
     (folder / "base/loop").symlink_to(folder)
     assert "folders deep" in dmq(system, f"apply {folder} -b {address}", status=2)
     for text, message in [

@@ -50,7 +50,15 @@ public struct FileReader {
 
     private static func files(at path: String) throws -> [String] {
         guard (try? PosixFileSystem().attributes(of: path + "/."))?.kind == .directory else { return [path] }
-        let found = try files(below: path, depth: 0)
+        var found = try files(below: path, depth: 0)
+        // Kustomize's own file need not name its kind. With several, some folders may be other environments.
+        let kustomizations = found.filter { file in
+            ["/kustomization.yaml", "/kustomization.yml"].contains { file.lowercased().hasSuffix($0) }
+        }
+        guard kustomizations.count <= 1 else {
+            throw FileProblem("\(path) has several kustomizations; apply the output of kustomize build")
+        }
+        found.removeAll(where: kustomizations.contains)
         if found.isEmpty { throw FileProblem("\(path) has no files that end in .yaml, .yml or .json") }
         return found
     }
@@ -65,8 +73,6 @@ public struct FileReader {
             let path = folder + (folder.hasSuffix("/") ? "" : "/") + entry.name
             if entry.kind == .directory { return try files(below: path, depth: depth + 1) }
             let name = entry.name.lowercased()
-            // Kustomize's own file need not name its kind.
-            if ["kustomization.yaml", "kustomization.yml"].contains(name) { return [] }
             return [".yaml", ".yml", ".json"].contains { name.hasSuffix($0) } ? [path] : []
         }
     }
