@@ -75,6 +75,9 @@ public struct LogConfiguration: Sendable, Equatable {
     public var minimumCompactionLagMilliseconds: Int64 = 0
     /// `max.compaction.lag.ms`: a log with an older uncleaned record is compacted whatever its ratio.
     public var maximumCompactionLagMilliseconds = Int64.max
+    /// For this time after a compaction, only the ratio makes the log due. Without a pause, each new segment
+    /// of records with old timestamps has the whole log rewritten.
+    public var overduePauseMilliseconds: Int64 = 0
     /// `delete.retention.ms`: how long compaction keeps tombstones and transaction markers.
     public var deleteRetentionMilliseconds: Int64 = 24 * 3_600_000
     /// `file.delete.delay.ms`: how long the files of a deleted segment are kept, as `.deleted`, before

@@ -66,7 +66,7 @@ enum UserCommand {
                     CommandExample("dmq user add alice --password-file alice.txt", "reads it from a file"),
                 ]),
             CommandDescription(
-                name: "set-password", summary: "Changes the password of a user, and ends its connections.",
+                name: "set-password", summary: "Changes the password of a user. Open connections stay.",
                 options: [PasswordInput.option, iterations], arguments: name),
             CommandDescription(
                 name: "remove",
