@@ -4,6 +4,7 @@ import contextlib
 import json
 import socket
 import ssl
+from functools import partial
 
 import pytest
 
@@ -76,16 +77,14 @@ def test_connections_that_stay_open_after_their_http_response_are_limited(system
     broker = system.broker({"listeners": "SSL://127.0.0.1:0", **limits, **stores(certificates)})
     host, port = broker.address.split(":")
     context = ssl.create_default_context(cafile=certificates / "ca.pem")
-    served = 0
     with contextlib.ExitStack() as kept:
-        for _ in range(100):
-            with contextlib.suppress(OSError):
-                plain = kept.enter_context(socket.create_connection((host, int(port)), timeout=30))
-                client = kept.enter_context(context.wrap_socket(plain, server_hostname=host))
-                client.sendall(b"GET /health/live HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
-                served += client.recv(1000).startswith(b"HTTP/1.1 200")
-    # A few more may arrive before the broker has noticed that the earlier ones are finished.
-    assert 5 <= served < 50
+        # Spare connections serve those beyond the limit, so only the log shows that it is reached.
+        for _ in range(15):
+            plain = kept.enter_context(socket.create_connection((host, int(port)), timeout=30))
+            client = kept.enter_context(context.wrap_socket(plain, server_hostname=host))
+            client.sendall(b"GET /health/live HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+            assert b"".join(iter(partial(client.recv, 1000), b"")).startswith(b"HTTP/1.1 200")
+        wait_for("a refusal", lambda: "limit=5 setting=max.connections" in broker.log.read_text())
     assert broker.stop() == 0
 
 
