@@ -60,6 +60,11 @@ struct ChangedDefaults {
                     + "dmq.set.aside.ms"
             ),
             (
+                !has("log.cleaner.max.compaction.lag.ms"),
+                "compacted topics are compacted after segment.ms, also without new records; a large "
+                    + "log.cleaner.max.compaction.lag.ms postpones that"
+            ),
+            (
                 !has("dmq.record.validation"),
                 "compressed batches are validated, which takes CPU time; dmq.record.validation=uncompressed "
                     + "skips that"
