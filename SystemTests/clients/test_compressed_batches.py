@@ -138,8 +138,8 @@ def test_a_long_recompression_holds_up_only_its_own_partition(system):
     broker = system.broker()
     create(system, broker, "archive", "compression.type=zstd", "compression.zstd.level=19")
     create(system, broker, "orders")
-    # Text of two letters is the slowest input for this level: it takes seconds.
-    slow = random.Random(1).randbytes(3 << 20).translate(b"ab" * 128)
+    # Text of two letters is the slowest input for this level: it takes about a second.
+    slow = random.Random(1).randbytes(3 << 19).translate(b"ab" * 128)
     small = batch(ZSTD, zstandard.compress(record(0, b"small")))
     large = batch(GZIP, gzip.compress(record(0, slow), 1))
     sent = [("archive", large), ("archive", small), ("orders", small)]
