@@ -34,7 +34,7 @@ struct ServerSettings {
     private(set) var environment: EnvironmentSettings
     private let places: DataPlaces
     /// Whether a value of `--listen` has only a port.
-    private(set) var hasPortWithoutHost = false
+    var hasPortWithoutHost: Bool { listenOptions.contains(where: DefaultHost.applies) }
     /// The log directory, if no file, option or variable names one.
     private var fallbackDirectory: String?
     private var directoryError: SettingError?
@@ -70,7 +70,6 @@ struct ServerSettings {
         // A pipe can be read only once.
         let named = try command.textIfGiven("config").map(Self.read)
         try self.init(command, file: named, mountedPath: nil, readsEnvironment: readsEnvironment)
-        hasPortWithoutHost = command.texts("listen").contains { !$0.contains(":") }
         guard readsImage else { return }
         // An earlier release has its data where the settings point without a mounted file.
         let applies = history.appliesMountedSettings
