@@ -21,8 +21,8 @@ def test_an_acl_for_a_name_with_colons_applies_to_the_user(system):
     shell = broker_shell(system, SETTINGS)
     rest = Rest(shell.address)
     entry = {"principal": NAME, "operation": "Read", "resourceType": "Topic", "resourceName": "c"}
-    shell.dmq(f"acl add {NAME} read topic:a")
     shell.dmq("apply -", f"acls: [{{user: '{NAME}', resource: 'topic:b', operations: read}}]".encode())
+    shell.dmq(f"acl add {NAME} read topic:a")
     rest.post("acls", entry, 201)
     assert shell.column("acl list", "principal") == [f"User:{NAME}"] * 3
 
