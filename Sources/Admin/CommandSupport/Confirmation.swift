@@ -61,10 +61,8 @@ package enum Confirmation {
             && StandardStream.error.isTerminal
     }
 
-    package static func isWanted(_ command: ParsedCommand) -> Bool { needsConsent(.named, command) }
-
     /// - Throws: unless the answer is yes.
-    package static func ask() throws {
+    private static func ask() throws {
         try StandardStream.error.write("Continue? [y/N] ")
         let buffer = IOBuffer(byteCount: lineByteCount)
         let count = try SequentialInput.standard.read(into: buffer, 0..<buffer.byteCount)
