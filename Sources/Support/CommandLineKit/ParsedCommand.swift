@@ -30,7 +30,7 @@ public struct ParsedCommand: Sendable {
     public func flag(_ name: String) -> Bool { !given(name).isEmpty }
 
     /// The same command line with a flag added or removed.
-    package func withFlag(_ name: String, _ isSet: Bool) -> ParsedCommand {
+    public func withFlag(_ name: String, _ isSet: Bool) -> ParsedCommand {
         var changed = values
         changed[option(name).name] = isSet ? ["true"] : nil
         return ParsedCommand(
