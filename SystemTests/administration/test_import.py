@@ -24,7 +24,7 @@ def records(system, topic):
 
 def test_the_round_trip_loses_nothing(system, address):
     contents = [None, b"", bytes(range(256)), '\ufeffe\u0301\u2028\u0085\r\n\0"\\😀'.encode(), b"null"]
-    dmq(system, "topic create a")
+    dmq(system, "topic create a -c retention.ms=-1")
     producer = Producer({"bootstrap.servers": address})
     for number, key in enumerate(contents):
         for value in contents:

@@ -169,7 +169,8 @@ def test_a_restore_fills_a_topic_that_is_protected_already(system):
     old.dmq("config set --broker all log.retention.ms=1d")
     old.dmq("backup saved")
     new.dmq("topic create t bystander -c dmq.protected=true")
-    assert "topic bystander is protected" in new.dmq("restore saved", 1)
+    assert "log.retention.ms is not restored" in new.dmq("restore saved", 1)
+    assert new.dmq("config get -t bystander retention.ms") != "86400000\n"
     assert (new.text(), new.dmq("config get -t t retention.ms")) == ("abc", "86400000\n")
     for topic in ("t", "other"):
         assert "is protected" in new.dmq(f"topic delete {topic}", 1)
