@@ -31,7 +31,7 @@ private let valuesOfSettings = [
 /// Files and folders in Sources that may have strings as keys, by what these keys are.
 private let otherKeys: [String: [String]] = [
     "names of settings, quotas or features": [
-        "ClusterRules/KafkaBounds.swift",
+        "ClusterRules/KafkaBounds.swift", "ClusterMetadata/ClientQuotasImage.swift",
         "Security/TLS/TLSProperties.swift", "ClusterMetadata/MetadataDelta.swift",
         "RaftController/Commands/AlterClientQuotas.swift",
         "RaftController/Commands/AlterConfigurations.swift", "RaftController/Commands/UpdateFeatures.swift",
@@ -56,6 +56,7 @@ private let otherKeys: [String: [String]] = [
     "topics that exist, whose names are ASCII": [
         "DMQClient/Administration/Admin+Replication.swift", "DMQClient/Consuming/", "DMQClient/Producing/",
         "DMQClient/Groups/CoordinatedMember.swift", "ClusterBackup/", "ClusterTools/TopicChoice.swift",
+        "AdminCommands/Settings/RetentionWarning.swift",
     ],
     "topics in results of the client's public interface": [
         "DMQClient/Administration/Admin.swift", "AdminCommands/Topic/",

@@ -44,7 +44,7 @@ package enum Confirmation {
 
     /// Call this before any part of the change is made.
     /// - Parameter effect: lines that describe the change, unless the caller has shown it already.
-    /// - Throws: if the answer is no, or if nobody can be asked about an unnamed loss and `--yes` is missing.
+    /// - Throws: if the answer is no, or if an unnamed loss has neither a terminal nor `--yes`.
     package static func require(_ loss: Loss, _ command: ParsedCommand, effect: [String] = []) throws {
         guard needsConsent(loss, command) else { return }
         for line in effect { Terminal.complain(line) }

@@ -56,7 +56,7 @@ public struct CredentialsImage: Equatable, Sendable {
     }
 
     /// Whether a user has any SCRAM credential.
-    package func hasUser(_ user: String) -> Bool { !scramCredentials(of: user).isEmpty }
+    public func hasUser(_ user: String) -> Bool { !scramCredentials(of: user).isEmpty }
 
     /// The credential of a user for one mechanism.
     public func scramCredential(of user: String, _ mechanism: Int8) -> UserScramCredentialRecord? {

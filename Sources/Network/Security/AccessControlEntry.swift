@@ -57,14 +57,14 @@ extension Principal {
     public static let everyone = Principal(name: "*")
 
     /// The user that an operator means by `alice` or `User:alice`.
-    package init(user text: String) {
+    public init(user text: String) {
         let typed = Principal(text).flatMap { $0.type.lowercased() == "user" ? $0.name : nil }
         self.init(name: typed ?? text)
     }
 
     /// The principal that an operator means. Names may have colons, as `system:serviceaccount:shop:app` does,
     /// so only a capitalized word is a type. Plug-ins of Kafka have types such as `Group`.
-    package init(meant text: String) {
+    public init(meant text: String) {
         if let typed = Principal(text), typed.type.first?.isUppercase == true,
             typed.type.allSatisfy(\.isLetter),
             typed.type.lowercased() != "user"
@@ -76,8 +76,8 @@ extension Principal {
     }
 
     /// The principals to look for in stored entries: the one that is meant, and the one with exactly this
-    /// text if that differs. Kafka's tools store such entries, which apply to nobody.
-    package static func spellings(of text: String) -> [Principal] {
+    /// text if that differs. Kafka's tools store such entries, which apply to no user.
+    public static func spellings(of text: String) -> [Principal] {
         let meant = Principal(meant: text)
         guard let exact = Principal(text), exact != meant else { return [meant] }
         return [meant, exact]

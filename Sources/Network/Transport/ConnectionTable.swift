@@ -104,7 +104,7 @@ extension Lane {
     }
 
     /// Closes the connections that `isSelected` picks, with `words` as the reason in the log.
-    package func closeConnections(because words: String, where isSelected: (Connection) -> Bool) {
+    public func closeConnections(because words: String, where isSelected: (Connection) -> Bool) {
         for connection in connections.all.filter(isSelected) { connection.close(because: words) }
     }
 

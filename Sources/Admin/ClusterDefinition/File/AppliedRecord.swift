@@ -29,6 +29,7 @@ public struct AppliedRecord {
     /// All digests, in ascending order.
     public var sorted: [String] { digests.sorted() }
 
+    /// Whether the definition with this digest has been applied.
     public func contains(_ digest: String) -> Bool { digests.contains(digest) }
 
     /// Adds the digest on each line of the text.

@@ -1,3 +1,4 @@
+internal import Base
 public import ClusterMetadata
 public import KafkaProtocol
 internal import Security

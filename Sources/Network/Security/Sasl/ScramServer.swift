@@ -50,13 +50,13 @@ public struct ScramServer: SaslServer {
     }
 
     /// The part of the cluster's metadata on which a login rests.
-    package enum Basis: Sendable {
+    public enum Basis: Sendable {
         case user(String)
         case delegationToken(id: String)
     }
 
     /// Nil until the client has named a known user or token.
-    package private(set) var basis: Basis?
+    public private(set) var basis: Basis?
     private let mechanism: ScramMechanism
     private let lookUp: @Sendable (String) -> Lookup
     private let lookUpToken: @Sendable (String) -> TokenLogin?

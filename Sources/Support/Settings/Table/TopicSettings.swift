@@ -69,7 +69,7 @@ public enum TopicSettings {
         "max.compaction.lag.ms", default: .max, .atLeast(1), .milliseconds,
         broker: [SettingSynonym("log.cleaner.max.compaction.lag.ms")],
         meaning: "a log with an uncompacted record older than this many milliseconds is compacted"
-            + " regardless of `min.cleanable.dirty.ratio`; by default `segment.ms` applies, but at least a day"
+            + " regardless of `min.cleanable.dirty.ratio`; by default `segment.ms`, but at least a day"
     )
     public static let deleteRetentionMilliseconds = TopicSetting<Int64>(
         "delete.retention.ms", default: day, .atLeast(0), .milliseconds,
