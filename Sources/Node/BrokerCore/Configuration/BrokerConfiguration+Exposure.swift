@@ -70,7 +70,7 @@ extension BrokerConfiguration {
             && listeners.contains { $0.name == name } && !isOnlyForNodes(name)
     }
 
-    /// The truststore of an inter-broker listener decides which peers are nodes, if clients have another listener.
+    /// The truststore of an inter-broker listener identifies the nodes, if clients have another listener.
     private func trustsCertificates(on name: String) -> Bool {
         settings[BrokerSettings.interBrokerListenerName]?.text == name && listeners.count > 1
     }
