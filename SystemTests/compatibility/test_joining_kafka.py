@@ -45,6 +45,8 @@ def start_controller(system, number, listeners):
         "dmq.new.cluster.features": "kafka-3.9" if own.release == "3.9" else "kafka-4.0",
         "dmq.balancer.enable": "false",
         "min.insync.replicas": 1,
+        # As in Kafka, a majority of the voters founds the cluster.
+        "dmq.quorum.founding.wait.ms": 5000,
     }
     return system.start_broker(SMALL | settings, system.folder / f"controller-{number}")
 

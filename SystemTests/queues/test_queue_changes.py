@@ -257,6 +257,8 @@ def test_create_adopts_the_group_of_early_workers_and_one_letter_is_sent_back(sy
     site, jobs = plain_queue(system)
     jobs.send("done")
     jobs.finish(1)
+    # Kafka's share consumers need no setting.
+    site.dmq("config set --group jobs share.auto.offset.reset=")
     site.dmq("queue create jobs")
     jobs.bury("a", "b", "c")
     assert "no dead letter" in site.dmq("queue redrive jobs --only jobs-0:0", 1)

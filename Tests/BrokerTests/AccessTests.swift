@@ -315,7 +315,7 @@ extension TestNode {
 
     @Test("Without an authorizer, entries are refused and nothing is checked")
     func withoutAuthorizer() throws {
-        let node = try TestNode()
+        let node = try TestNode([("authorizer.class.name", "")])
         let client = try node.client()
         #expect(try client.ask(DescribeACLsRequest(), version: 2).errorCode == .securityDisabled)
         let created = try client.ask(CreateACLsRequest(creations: [.init()]), version: 2)
