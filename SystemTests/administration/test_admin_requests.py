@@ -4,6 +4,7 @@ from datetime import timedelta
 from uuid import uuid4
 
 import pytest
+from confluent_kafka import Producer
 from kafka.record.memory_records import MemoryRecordsBuilder
 from kio.schema.errors import ErrorCode
 
@@ -206,6 +207,8 @@ def two_disks(system):
     """The address of a broker, and its second log directory."""
     first, second = system.new_path("data"), system.new_path("data")
     options = ["--listen", "127.0.0.1:0", "--set", f"log.dirs={first},{second}", "--set", "num.partitions=4"]
+    # Each lane moves one replica at a time.
+    options += ["--set", "dmq.lanes=1"]
     return Broker(*system.start("broker", system.dmq, "server", *options)).address, second
 
 
@@ -222,6 +225,24 @@ def test_a_move_needs_room_for_the_whole_name_of_the_partition(two_disks):
         partitions(address, "x" * length)
         assert produce(address, "x" * length, [1]).error_code == ErrorCode.none
         assert move(address, "x" * length, [0], path) == {code}
+
+
+def test_moves_that_wait_for_their_turn_have_future_replicas(two_disks):
+    address, path = two_disks
+    partitions(address, "events")
+    producer = Producer({"bootstrap.servers": address})
+    for number in range(40):
+        producer.produce("events", bytes(500_000), partition=number % 4)
+    assert producer.flush(60) == 0
+    throttle = {"replica.alter.log.dirs.io.max.bytes.per.second": "1000"}
+    assert alter(address, BROKER, "1", throttle) == ErrorCode.none
+    assert move(address, "events", [0, 1, 2, 3], path) == {ErrorCode.none}
+
+    results = ask(address, "describe_log_dirs", 4, topics=None).results
+    (target,) = (result for result in results if result.log_dir == str(path))
+    listed = [partition for topic in target.topics for partition in topic.partitions]
+    assert sorted(partition.partition_index for partition in listed) == [0, 1, 2, 3]
+    assert sum(partition.is_future_key for partition in listed) == 2
 
 
 def test_only_log_directories_can_be_cordoned(two_disks):

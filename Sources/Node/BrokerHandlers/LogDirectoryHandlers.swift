@@ -106,6 +106,12 @@ enum LogDirectoryHandlers {
                     FoundReplica(
                         partition: log.partition, directoryPath: move.targetPath,
                         byteCount: move.future.byteCount, offsetLag: move.lag, isCopy: true))
+            } else if let target = broker.core.logs.announcedTarget(of: log.partition) {
+                // The move waits for its turn. Tools take a replica without a future one for finished.
+                found.append(
+                    FoundReplica(
+                        partition: log.partition, directoryPath: target.path, byteCount: 0,
+                        offsetLag: log.logEndOffset.rawValue - log.logStartOffset.rawValue, isCopy: true))
             }
             return found
         }
