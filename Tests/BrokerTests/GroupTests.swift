@@ -221,6 +221,12 @@ struct GroupTests {
         try client.metadata(["events"])
         try awaitCoordinator(client)
         _ = try client.ask(commit(5), version: 9)
+        let release = IncrementalAlterConfigsRequest(resources: [
+            .init(
+                resourceType: 2, resourceName: "__consumer_offsets",
+                configs: [.init(name: "dmq.protected", value: "false")])
+        ])
+        try #require(try client.ask(release, version: 1).responses[0].errorCode == .none)
         let waiting = try node.client()
         try waiting.send(join("", "static"), version: 9)
         var count = 0
@@ -233,7 +239,7 @@ struct GroupTests {
         let deleted = try client.ask(
             DeleteTopicsRequest(
                 topics: [.init(name: "__consumer_offsets")], timeoutMilliseconds: 30_000), version: 6)
-        #expect(deleted.responses[0].errorCode == .none)
+        try #require(deleted.responses[0].errorCode == .none)
         #expect(try waiting.receive(JoinGroupRequest.self, version: 9).errorCode == .notCoordinator)
         for _ in 0..<20 { _ = try writing.receive(OffsetCommitRequest.self, version: 9) }
         try awaitCoordinator(client)
