@@ -86,7 +86,7 @@ extension MetadataLog {
     }
 
     /// Makes the log's directory readable only by its owner, because the log holds keys and passwords.
-    /// That includes a directory from Kafka or an earlier release, and one on a volume shared with a group.
+    /// Also restricts a directory from Kafka or an earlier release, or on a volume shared with a group.
     func restrictAccess() {
         do throws(IOError) {
             try log.directory.fileSystem.makePrivate(log.path)

@@ -75,8 +75,8 @@ public struct LogConfiguration: Sendable, Equatable {
     public var minimumCompactionLagMilliseconds: Int64 = 0
     /// `max.compaction.lag.ms`: a log with an older uncleaned record is compacted whatever its ratio.
     public var maximumCompactionLagMilliseconds = Int64.max
-    /// For this time after a compaction, only the ratio makes the log due. Without a pause, each new segment
-    /// of records with old timestamps has the whole log rewritten.
+    /// For this time after a compaction, only the dirty ratio makes the log due. Without the pause, the
+    /// cleaner would rewrite the whole log for each new segment whose records have old timestamps.
     public var overduePauseMilliseconds: Int64 = 0
     /// `delete.retention.ms`: how long compaction keeps tombstones and transaction markers.
     public var deleteRetentionMilliseconds: Int64 = 24 * 3_600_000

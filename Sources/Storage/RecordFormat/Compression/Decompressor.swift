@@ -10,8 +10,8 @@ public final class Decompressor {
     /// accept less, but a reader must take whatever a log has.
     public static let defaultMaximumByteCount = Int(Int32.max)
 
-    /// How many decompressed bytes of a batch may be in memory at once. A reader of records needs the whole
-    /// of a batch up to 16 MiB, and at least one record of a larger one.
+    /// How many decompressed bytes of a batch may be in memory at once. Readers decompress a batch of up to
+    /// 16 MiB as a whole, and a larger batch in pieces that hold at least one record.
     public let maximumByteCount: Int
 
     private var stream = DecompressionStream()

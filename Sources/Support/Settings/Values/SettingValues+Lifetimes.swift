@@ -1,7 +1,7 @@
 /// Times that follow the default retention of records, unless they are set.
 extension SettingValues {
-    /// How long the offsets of an empty group are kept. A group must not lose its position while the records
-    /// that it has yet to read are there.
+    /// How long the committed offsets of an empty group are kept. The offsets must not expire before the
+    /// records that the group has not read.
     public var offsetsRetentionMilliseconds: Int64 {
         let setting = BrokerSettings.offsetsRetentionMinutes
         let own = Int64(self[setting]) * 60_000
